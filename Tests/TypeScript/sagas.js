@@ -78,6 +78,28 @@ app.function("undoes", (ctx, ...names) =>
   }),
 );
 
+/** As p-limit 4 with one slot: whoever frees it calls the next callback, in its own async context. */
+function limiter() {
+  const queue = [];
+  const next = () => {
+    queue.shift();
+    queue[0]?.();
+  };
+  return (work) =>
+    new Promise((resolve, reject) => {
+      if (queue.push(() => work().then(resolve, reject).then(next)) === 1) queue[0]();
+    });
+}
+
+app.function("limited", async (ctx, failing, isNamed) => {
+  const limit = limiter();
+  const sell = (seller) => async (saga) => {
+    await limit(() => bound(ctx, seller, act, isNamed ? { saga } : {}));
+    if (seller === failing) throw new Failed("sold out");
+  };
+  return (await Promise.allSettled([ctx.saga(sell("ann")), ctx.saga(sell("bob"))])).map(({ status }) => status);
+});
+
 app.function("mistaken", async (ctx, kind) => {
   if (kind === "outside") await bound(ctx, "charge");
   await ctx.saga(() => bound(ctx, "charge", act, { undo: "refund" }));

@@ -9,11 +9,12 @@ import { bank, warehouse } from "./services";
 export const app = new App("checkouts", { strict: true });
 
 export const checkout = app.function("checkout", async (ctx, items: string[], cents: number) => {
-  return await ctx.saga(async () => {
+  return await ctx.saga(async (saga) => {
     for (const item of items) {
-      await ctx.step(`reserve-${item}`, () => warehouse.reserve(item), { undo: () => warehouse.release(item) });
+      await ctx.step(`reserve-${item}`, () => warehouse.reserve(item), { saga, undo: () => warehouse.release(item) });
     }
     const receipt = await ctx.step("charge", ({ key }) => bank.charge(cents, { idempotencyKey: key }), {
+      saga,
       undo: ({ undoneKey }, _receipt) => bank.refund({ chargeKey: undoneKey }),
     });
     if (!(await ctx.receive(approval))) throw new Failed("not approved");

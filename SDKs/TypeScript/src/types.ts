@@ -24,6 +24,8 @@ export type Undo = (name: string, body: StepBody, options?: StepOptions) => void
 interface Undoable<T> {
   /** It runs after the step's last attempt has ended. Without a `result` the step may have acted, too: use `undoneKey`. */
   undo?: (attempt: Attempt, result: T | undefined) => unknown;
+  /** The argument of the block of `ctx.saga`. A step with `undo` needs it if sagas run side by side. */
+  saga?: Undo;
 }
 
 /** A call of the context, or a function that makes several. */

@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from functions.sites import Site, failure, needs_raftoral
+from functions.sites import Site, failure, needs_raftoral, result
 from support.nodes import wait_for
 
 pytestmark = needs_raftoral
@@ -61,6 +61,16 @@ def test_the_steps_that_may_have_acted_are_undone_in_reverse_order_with_their_ke
         run = site.start("mistaken", kind)
         assert words in site.stall(run).message
         assert not site.events(run, "activity_task_scheduled")
+
+
+@pytest.mark.parametrize("language", ["typescript"])
+def test_a_limiter_cannot_give_a_step_to_another_saga(site):
+    site.worker()
+    for failing, outcomes in ("ann", ["rejected", "fulfilled"]), ("bob", ["fulfilled", "rejected"]):
+        run = site.start("limited", failing, True)
+        assert result(run) == outcomes and undone(site, run) == [(failing, 2001)]
+    run = site.start("limited", "bob", False)
+    assert "name its saga" in site.stall(run).message and site.effects(run) == ["ann"]
 
 
 def test_a_compensation_waits_for_a_body_that_acts_late(site):

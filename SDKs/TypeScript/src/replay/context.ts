@@ -14,7 +14,7 @@ import { Operation } from "./operation";
 import { Activity, Child, checkOptions, checkStep, Step, Wait } from "./operations";
 import type { Run } from "./run";
 import { callerOf } from "./runtime";
-import { type BoundUndo, boundStep, Saga } from "./saga";
+import { type BoundUndo, boundStep, checkOnlySaga, Saga, withinSaga } from "./saga";
 import { race } from "./scopes";
 import type { DrawKind } from "./seen";
 import type { Handler } from "./updates";
@@ -88,11 +88,15 @@ export class RunContext implements Context {
     return this.#run.seemsLong && !this.#run.updates?.runningCount;
   }
 
-  step(name: string, body: StepBody, options?: Options & { undo?: BoundUndo }): Promise<never> {
+  step(name: string, body: StepBody, options?: Options & { undo?: BoundUndo; saga?: Undo }): Promise<never> {
     const run = this.#run;
-    if (options && "undo" in options) {
-      const { undo, ...others } = options;
-      return undo === undefined ? this.step(name, body, others) : boundStep(run, name, body, others, undo).promise;
+    if (options && ("undo" in options || "saga" in options)) {
+      const { undo, saga, ...others } = options;
+      const begin = (): Promise<never> =>
+        undo === undefined ? this.step(name, body, others) : boundStep(run, name, body, others, undo).promise;
+      if (saga !== undefined) return withinSaga(run, saga, begin);
+      if (undo !== undefined) checkOnlySaga(run, name);
+      return begin();
     }
     checkStep(run, name, body, options);
     const id = run.stepId(name);

@@ -7,7 +7,7 @@ import type { StepID } from "./ids";
 import type { Branch } from "./operation";
 import { checkStep, Step } from "./operations";
 import { Scope } from "./scopes";
-import type { RunState } from "./state";
+import { type RunState, scopes } from "./state";
 import { Variables } from "./variables";
 
 export interface Compensation {
@@ -31,6 +31,26 @@ export function unclearUndo(id: string): UsageError {
 /** The innermost saga from this scope on that has not ended. */
 function openSaga(scope: Branch | undefined): Saga | undefined {
   return scope && (scope instanceof Saga && scope.run.sagas.has(scope) ? scope : openSaga(scope.parent));
+}
+
+// By the arguments of their blocks.
+const namedSagas = new WeakMap<Undo, Saga>();
+
+export function withinSaga<T>(run: RunState, name: Undo, begin: () => T): T {
+  const saga = namedSagas.get(name);
+  if (saga?.run !== run) run.refuse("the option saga takes the argument of a saga's block: ctx.saga(async (saga) => …)");
+  // A branch of `ctx.race` within the saga keeps its step.
+  return openSaga(run.scope()) === saga ? begin() : scopes.run(saga, begin);
+}
+
+/** A limiter or an emitter runs a callback in its caller's async context. So that context cannot choose between sagas. */
+export function checkOnlySaga(run: RunState, stepName: string): void {
+  const saga = openSaga(run.scope());
+  if (!saga || !(saga.hasOverlapped || saga.rivals().length)) return;
+  run.refuse(
+    `${stepName} has the option undo, and sagas run side by side, so name its saga: ` +
+      "ctx.saga(async (saga) => ctx.step(name, body, { saga, undo }))",
+  );
 }
 
 /** Begins a step that has the option `undo`. */
@@ -76,6 +96,13 @@ export function boundStep(
 
 export class Saga extends Scope {
   readonly compensations: Compensation[] = [];
+  /** Whether another saga has run beside it, whose callbacks may still be queued. */
+  hasOverlapped = false;
+
+  /** The open sagas that do not enclose this one. */
+  rivals(): Saga[] {
+    return [...this.run.sagas.keys()].filter((other): other is Saga => other instanceof Saga && !other.contains(this));
+  }
 
   async guard<T>(block: (undo: Undo) => Promise<T>): Promise<T> {
     const { run } = this;
@@ -91,6 +118,11 @@ export class Saga extends Scope {
       this.compensations.push(compensation);
       run.undos.push(compensation);
     };
+    namedSagas.set(undo, this);
+    for (const rival of this.rivals()) {
+      rival.hasOverlapped = true;
+      this.hasOverlapped = true;
+    }
     try {
       const result = await new Promise<T>((resolve, reject) => {
         run.sagas.set(this, () => reject(new Cancelled("the saga was left behind")));

@@ -4,7 +4,7 @@ import PackageDescription
 /// The import rules: the folder of each module, and what its files may import. `make check` holds the sources to this table. Every
 /// module may also import Base and Telemetry, and none a higher layer. docs/internals/architecture.md says what they are for.
 let imports: KeyValuePairs = [
-    "1-Foundations/Base": "Glibc",
+    "1-Foundations/Base": "Glibc Synchronization",
     "1-Foundations/Telemetry": "Logging Glibc Synchronization",
     "1-Foundations/Raft": "",
     "1-Foundations/Storage": "Raft CSQLite CChecksum CZstd Glibc",

@@ -53,7 +53,7 @@ extension WaitSurvey {
             "SELECT message FROM run_waits WHERE run = ? AND message IS NOT NULL", [.index(run.id.index)]
         ) { $0.text(0) }
         guard var wait = run.wait(awaitedMessage: message) else { return nil }
-        let said = try summary(ofEvent: run.describingEventID(of: wait), of: run)
+        let said = try summary(ofEvent: wait.describingEventID(in: run), of: run)
         if wait.kind == .timer { wait.name = said }
         let group = WaitGroup(wait, of: run.state)
         let reason = reasons[group.id] ?? WaitReason(wait.kind)
@@ -110,10 +110,10 @@ extension WaitSurvey {
     }
 }
 
-extension Execution {
-    fileprivate func describingEventID(of wait: Wait) -> Int64? {
-        if wait.kind == .signal { return sdk.waitEventID }
-        guard wait.kind == .timer else { return nil }
-        return timers.open.first { $0.fireMilliseconds == wait.untilMilliseconds }?.startedEventID
+extension Wait {
+    fileprivate func describingEventID(in run: Execution) -> Int64? {
+        if kind == .signal { return run.sdk.waitEventID }
+        guard kind == .timer else { return nil }
+        return run.timers.open.first { $0.fireMilliseconds == untilMilliseconds }?.startedEventID
     }
 }

@@ -105,4 +105,9 @@ export class LibraryLink extends Link {
   protected sayGoodbye(): void {
     this.session?.destroy();
   }
+
+  protected hangUp(): void {
+    // While the library is reading, it writes its GOAWAY only afterwards.
+    setImmediate(() => super.hangUp());
+  }
 }

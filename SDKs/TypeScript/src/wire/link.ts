@@ -124,6 +124,10 @@ export abstract class Link {
     const advice = this.lacksAlpn && !this.isGreeted ? "; it has not chosen h2 by ALPN, so enable HTTP/2 there" : "";
     for (const stream of this.calls) this.turnAway(stream, reason + advice);
     this.sayGoodbye();
+    this.hangUp();
+  }
+
+  protected hangUp(): void {
     this.socket?.destroy();
   }
 

@@ -202,3 +202,19 @@ def test_the_advice_for_an_unreadable_dataclass_names_its_field():
 
     with pytest.raises(UsageError, match=r"Account.id has the type .*Mapped.*copy what you need"):
         STRICT.result_hint(load)
+
+
+@pytest.mark.parametrize("base", [str, int, float])
+def test_a_subclass_of_a_scalar_is_a_loss(base):
+    value = type("Markup", (base,), {})(5)
+    for hint, given in (base, value), (dict, {"a": value}), (list[base], [value]):
+        with pytest.raises(Unstorable, match="is of the type Markup"):
+            STRICT.pack(given, hint, "it")
+
+
+def test_a_field_that_validation_changes_again_is_logged(caplog, monkeypatch):
+    monkeypatch.setattr(rules_module, "_logged", set())
+    price = create_model("Price", amount=Annotated[float, pydantic.AfterValidator(lambda amount: round(amount, 2))])
+    packed = FORMAT_2.pack(price(amount=1).model_copy(update={"amount": 10 / 3}), price, "a rounded price")
+    assert FORMAT_2.step_result("it", packed, price, History()).amount == 3.33
+    assert "value.amount" in caplog.text

@@ -14,6 +14,7 @@ from .records import MISSING, Record, generic_origin, lineage, record_of
 from .shapes import ATOMS, NotStored, Problem, is_plain, unboxed
 
 _NUMBERS = (int, float, Decimal)
+_BARE = (*_NUMBERS, str, bool)
 _SIMPLE = frozenset({float, Decimal, UUID, date, bytes})
 _COLLECTIONS = (list, tuple, set, frozenset, deque)
 
@@ -47,8 +48,9 @@ def compare(value: Any, read: Any, converted: Container[object], is_strict: bool
             raise NotStored("is not stored")
         if isinstance(value, Iterator) or is_plain(value) and read is not None or cls in (dict, *_COLLECTIONS) and id(read) in converted:
             return
-        is_equal = other in (*_NUMBERS, str, bool) and isinstance(bare := unboxed(value), (*_NUMBERS, str)) and bare == read
-        if is_equal and (not isinstance(value, Enum) or lineage(generic_origin(cls))[0] in converted):
+        is_equal = other in _BARE and isinstance(bare := unboxed(value), _BARE) and bare == read
+        # A subclass such as Jinja's `Markup` is equal to its text, and behaves otherwise.
+        if is_equal and (lineage(generic_origin(cls))[0] in converted if isinstance(value, Enum) else type(bare) in _BARE):
             return
         # Only a hint gives a strict reader another container.
         if not (is_strict and cls in _COLLECTIONS and other in _COLLECTIONS):
@@ -70,7 +72,6 @@ def _parts(value: Any, read: Any, converted: Container[object]) -> Iterable[tupl
         for name in record.unstored_names(state):
             if type(state[name]) is not type(kept := read_state.get(name, MISSING)) or state[name] != kept:
                 raise NotStored("is not stored", name)
-        state = {name: item for name, item in state.items() if (id(read), name) not in converted}
         return zip(state, state.values(), map(read_state.get, state, itertools.repeat(MISSING)), strict=True)
     if id(read) in converted or isinstance(value, Iterator):
         return ()

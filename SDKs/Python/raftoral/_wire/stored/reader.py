@@ -67,7 +67,6 @@ class Reader:
         # Within an unfit field of a loose record, only the unfit parts stay as they were written.
         self.keeps_unfit = False
         # By id: what the hint has made of JSON's types. By name: the classes for which it asks for another.
-        # By a record's id and a name: the fields that are normalized.
         self.converted: dict[object, object] = {}
         # By id: the records that may have taken defaults, and whether their own class has written them.
         self.incomplete: dict[int, bool] = {}
@@ -334,13 +333,11 @@ class Reader:
         if self.classes and not getattr(record.cls, "__parameters__", ()):
             self.classes = None
         name_of, extra = record.name_of, ANY if record.allows_extras else None
-        normalized = []
         for (key, part), index in zip(stored.items(), spread(shapes, len(stored)), strict=True):
             name = name_of.get(key, key)
             field = hints.get(name, extra)
             if index and (shape := self.table[index])[0] == "normalized":
                 part, index = (json.loads(shape[2]), shape[3]) if is_same else (part, shape[1])
-                normalized.append(name)
             if field is None:
                 entries.unknown[key] = part
             elif not index and type(part) in field.atoms:
@@ -356,8 +353,6 @@ class Reader:
         if is_trusted and entries.inexact and hint.may_normalize:
             self.restore(entries, data, hint)
         value = build(hint, data, entries, is_trusted, self.is_loose)
-        for name in normalized:
-            self.converted[id(value), name] = value
         if record.is_model and unset:
             keys = list(stored)
             record.given_names(value).difference_update(record.name_of.get(keys[at], keys[at]) for at in unset)

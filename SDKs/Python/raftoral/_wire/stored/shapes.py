@@ -82,10 +82,10 @@ def has_zone_rules(value: datetime | time) -> bool:
 
 
 def unboxed(value: Any) -> Any:
-    """The number or bool within a scalar of an array library, such as NumPy. Any other value stays."""
+    """The number, bool or string within a scalar of an array library, such as NumPy. Any other value stays."""
     is_scalar = hasattr(type(value), "ndim") and value.ndim == 0 and hasattr(value, "item")
     # The item of a time can be a bare count of nanoseconds.
-    return value.item() if is_scalar and getattr(getattr(value, "dtype", None), "kind", "i") in "biuf" else value
+    return value.item() if is_scalar and getattr(getattr(value, "dtype", None), "kind", "i") in "biufU" else value
 
 
 def is_plain(value: Any) -> bool:

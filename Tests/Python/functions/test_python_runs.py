@@ -177,6 +177,28 @@ def test_the_time_follows_the_skipped_clock_and_a_scope_of_anyio_ends_a_step(dur
     assert run.update("who") == "acme" and "in work" in run.query("__stack_trace") and run.result() == 3
 
 
+def test_gathered_steps_and_their_compensations_have_the_variables_of_their_calls(durable):
+    app, tenant, seen = raftoral.App("runs", strict=True), contextvars.ContextVar("tenant"), []
+
+    def note(name: str) -> str:
+        seen.append((name, tenant.get()))
+        return name
+
+    @app.function
+    async def work(ctx):
+        async with ctx.saga():
+            steps = []
+            for name in "ab":
+                tenant.set(name)
+                steps.append(ctx.options(name=name, undo=note).step(note, name))
+            await asyncio.gather(*steps)
+            raise raftoral.Failed("sold out")
+
+    with pytest.raises(raftoral.RunFailed, match="sold out"):
+        durable(app).start(work).result()
+    assert sorted(seen) == [("a", "a")] * 2 + [("b", "b")] * 2
+
+
 def test_a_wakeup_from_outside_fails_a_workflow_task(processes, address):
     app, events = raftoral.App("woken"), []
 

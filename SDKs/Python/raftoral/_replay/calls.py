@@ -45,14 +45,16 @@ class Calls:
         if self._run.is_abandoned:
             return self._never()
         self._run.check_access()
-        # Another task may await the step, so it takes its compensation now.
-        return self._step(body, args, kwargs, current_task(self._run).take_undo())
+        # Another task may await the step, so it takes its compensation and its variables now.
+        return self._step(body, args, kwargs, current_task(self._run).take_undo(), contextvars.copy_context())
 
     async def _never(self) -> None:
         """Stops code that has survived its eviction by catching everything. After an error it would try again forever."""
         await Future(self._run)
 
-    async def _step(self, body: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], compensation: Any) -> Any:
+    async def _step(
+        self, body: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], compensation: Any, variables: contextvars.Context
+    ) -> Any:
         run = self._run
         run.check_access()
         name, hint = self._name or step_name(run, body), run.convert(run.rules.result_hint, body, args, kwargs)
@@ -60,7 +62,7 @@ class Calls:
         step = Step(run, operation_id, name)
         step.call, step.options, step.has_key = (body, args, kwargs), self._options, has_key
         step.hint = hint
-        step.variables = contextvars.copy_context()
+        step.variables = variables
         step.is_clock = body is now
         if self._undo is not None:
             if not (saga := open_saga(run)):

@@ -64,7 +64,7 @@ class Context(Calls):
 
     async def now(self) -> datetime:
         """The server's time in UTC. It is a step, so a replay gets the same."""
-        return datetime.fromisoformat(await self._step(now, (), {}, None))
+        return datetime.fromisoformat(await self._step(now, (), {}, None, contextvars.copy_context()))
 
     def random(self) -> float:
         """A number from 0 up to 1 that a replay repeats. Readers of the history can compute it, so it is no secret."""

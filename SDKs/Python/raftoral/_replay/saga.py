@@ -72,6 +72,7 @@ class Saga:
         step.options, step.is_bound = step.options._replace(on_max_attempts=step.options.on_max_attempts or choice), True
         compensation = Compensation(name, *step_id(run, name, is_name_chosen), (body, (), {}), options, next(run.serials))
         compensation.undone, compensation.is_bound = step, True
+        compensation.variables = step.variables
         if not _takes_result(body):
             run.refuse(
                 f"the option undo of {step.id} must be a function of the step's result: write undo=refund, "

@@ -132,3 +132,15 @@ class History:
     def export(self, path):
         path.write_text(json.dumps({"history": {"events": [json_format.MessageToDict(event) for event in self.events]}}))
         return path
+
+
+def decide(history, body, strict=False):
+    """One workflow task on a fresh worker."""
+    app = raftoral.App("runs", strict=strict)
+    app.function(body, name="work")
+    with Decider(app) as decider:
+        return history.decide(decider)
+
+
+def flags(history):
+    return history.events[3].workflow_task_completed_event_attributes.sdk_metadata.lang_used_flags

@@ -2,13 +2,12 @@
 
 import base64
 import random
-import ssl
 import struct
-import subprocess
 
 import pytest
 
 from functions.callers import caller, callers  # noqa: F401
+from functions.peer_certificates import certificate, serving  # noqa: F401
 from functions.scripted_peer import GRPC, Peer, headers, success, window
 from support import http2_frames as h2
 from support.nodes import wait_for
@@ -148,22 +147,6 @@ def test_a_message_field_that_occurs_twice_is_merged(caller):
     # `workflow_execution_info`, once with the status "completed" and once with a history's length.
     with Peer(only("Describe", lambda request: success(request, b"\x12\x02\x28\x02" + b"\x12\x02\x30\x07"))) as peer:
         assert caller(peer.address, "status") == "completed"
-
-
-@pytest.fixture(scope="module")
-def certificate(tmp_path_factory):
-    path = tmp_path_factory.mktemp("proxy") / "cert.pem"
-    words = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=flows.test -addext subjectAltName=DNS:flows.test"
-    leaf = ["-addext", "basicConstraints=critical,CA:FALSE", "-keyout", path.with_suffix(".key"), "-out", path]
-    subprocess.run(["openssl", *words.split(), *leaf], check=True, capture_output=True)
-    return path
-
-
-def serving(certificate, *protocols):
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(certificate, certificate.with_suffix(".key"))
-    context.set_alpn_protocols(protocols)
-    return context
 
 
 @OWN

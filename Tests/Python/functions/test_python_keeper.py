@@ -14,8 +14,8 @@ from raftoral._wire.settings import Settings
 from raftoral._worker import keeper
 from raftoral._worker.lease import Lease
 
+from functions.peer_certificates import certificate, serving  # noqa: F401
 from functions.scripted_peer import Peer
-from functions.test_connection_cases import certificate, serving  # noqa: F401
 from support.nodes import PATIENCE
 
 

@@ -16,27 +16,15 @@ import raftoral
 from raftoral._replay import internals
 from raftoral._replay.room import Room
 
-from functions.memory_history import RUN_ID, Decider, History, payloads
+from functions.memory_history import RUN_ID, History, decide, flags, payloads
 from functions.sites import Site, needs_raftoral
 from support.nodes import PATIENCE
 
 SHARED_LOCK, SHARED_EVENT = asyncio.Semaphore(0), asyncio.Event()
 
 
-def decide(history, body, strict=False):
-    """One workflow task on a fresh worker."""
-    app = raftoral.App("runs", strict=strict)
-    app.function(body, name="work")
-    with Decider(app) as decider:
-        return history.decide(decider)
-
-
 def summaries(history):
     return [event.user_metadata.summary.data.decode() for event in history.events if event.HasField("user_metadata")]
-
-
-def flags(history):
-    return history.events[3].workflow_task_completed_event_attributes.sdk_metadata.lang_used_flags
 
 
 @pytest.fixture

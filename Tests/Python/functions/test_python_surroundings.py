@@ -10,9 +10,8 @@ import pydantic
 import pytest
 import raftoral
 
-from functions.memory_history import RUN_ID, Decider, History, payloads
+from functions.memory_history import RUN_ID, Decider, History, decide, flags, payloads
 from functions.sites import Site
-from functions.test_python_runs import decide, flags
 from support.nodes import PATIENCE
 
 

@@ -158,7 +158,7 @@ class Switchboard:
             for waiting in self.waits:
                 waiting.cancel()
             self.until_listed()
-            self.report = self.move.report("--yes", *(["--force"] if self.attempts else []))
+            self.report = self.move.report("--yes", "--allow-timeouts", *(["--force"] if self.attempts else []))
         except Exception:  # noqa: BLE001 - The caller is an SDK, which would only repeat its call.
             self.problems.append(traceback.format_exc(limit=0))
         with self.changed:

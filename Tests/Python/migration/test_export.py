@@ -188,6 +188,17 @@ def test_a_move_stops_at_an_expired_child_that_its_parent_waits_for(old, new, pr
     new["parent"].history(having="child_workflow_execution_completed")
 
 
+def test_a_move_leaves_waiting_triggers_behind_only_by_consent(old):
+    add_schedule(old, "Nightly")
+    trigger = {"trigger_immediately": {"overlap_policy": "SCHEDULE_OVERLAP_POLICY_BUFFER_ALL"}}
+    for _ in range(2):
+        old[""].call("PatchSchedule", schedule_id="Nightly", patch=trigger)
+    old[""].until(lambda found: found.info.running_workflows and found.info.buffer_size, "DescribeSchedule", schedule_id="Nightly")
+    assert "'Nightly' has 1 waiting" in old.run("export", "--move", "--out", "all.jsonl", code=1)[1] and not old.pauses("Nightly")
+    old.run("export", "--move", "--out", "other.jsonl", "--query", "WorkflowType = 'Other'")
+    old.run("export", "--move", "--out", "all.jsonl", "--allow-waiting-actions")
+
+
 def test_undoing_a_copy_leaves_the_schedules_of_an_earlier_one(old, new, processes):
     old["order"].start()
     add_schedule(old, "Nightly")

@@ -75,7 +75,7 @@ def test_a_rename_needs_consent_and_a_check_names_short_timeouts(move):
     there = move.there()
     there.run(there.schedule(schedule_to_start_timeout={"seconds": 50}))
     move.until_listed(1)
-    flags, move.namespace = ["--from-namespace", move.namespace], move.namespace + "-new"
+    flags, move.namespace = ["--from-namespace", move.namespace, "--allow-timeouts"], move.namespace + "-new"
     assert "schedule-to-start timeout" in str(move.report("--check", *flags, code=1)["warnings"])
     assert "--allow-rename" in move.report(*GO, *flags, code=1)["problems"][0]["message"] and status(there) == "running"
     assert move.report(*GO, *flags, "--allow-rename")["running"] == 1
@@ -163,8 +163,8 @@ def test_waiting_actions_outlast_the_catch_up_window_and_waiting_triggers_are_na
         schedule(move.there("manual"), lambda found: found.info.action_count)
     first = schedule(there, lambda found: found.info.buffer_size > 1).info.recent_actions[0].schedule_time.seconds
     time.sleep(11)
-    assert "'manual' has 1 waiting" in str(move.report("--check")["warnings"])
-    assert "'manual' has 1 waiting" in str(move.report(*GO, code=1)["problems"])
+    assert "'manual' has 1 waiting" in str(move.report("--check", code=1)["problems"])
+    assert "'manual' has 1 waiting" in str(move.report(*GO, "--allow-timeouts", "--allow-waiting-actions", code=1)["problems"])
     finish(here)
     assert schedule(here, lambda found: found.info.action_count == 2).info.recent_actions[1].schedule_time.seconds == first + 1
 

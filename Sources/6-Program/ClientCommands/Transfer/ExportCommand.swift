@@ -23,6 +23,8 @@ package struct ExportCommand: ClientCommand {
     @Flag(help: "Hold the running runs and pause the schedules first, so that another cluster can continue them.")
     var move = false
     @Flag(help: "With --move: also hold runs of which a worker has a task.") var force = false
+    @Flag(help: "With --move: accept that waiting triggers and backfills run here, beside the moved runs.")
+    var allowWaitingActions = false
     @Option(help: "The export of a move, after its import. Its held runs are deleted here.") var finish: String?
     @Flag(help: "Let the runs that --move with this query holds continue here.") var undo = false
     @Flag("--yes -y", help: "With --finish and --undo: do not ask.") var yes = false
@@ -38,6 +40,7 @@ package struct ExportCommand: ClientCommand {
             throw UsageError("--finish takes no --query: its file names the runs.")
         }
         guard !force || move else { throw UsageError("--force needs --move.") }
+        guard !allowWaitingActions || move else { throw UsageError("--allow-waiting-actions needs --move.") }
         guard out != "-" || format != .histories else {
             throw UsageError("--format histories needs a folder as --out.")
         }
@@ -49,6 +52,7 @@ package struct ExportCommand: ClientCommand {
             let export = RunExport(
                 from: client.target(namespace: namespace.name, context), query: query, context: context)
             if let out {
+                if move, !allowWaitingActions { try await export.requireNoWaitingActions() }
                 do {
                     try await export.write(isMove: move, isForced: force) { try writer(out, client.environment.disk) }
                 } catch StorageError.disk(let error), StorageError.noSpace(let error) {

@@ -34,6 +34,10 @@ struct ImportCommand: ClientCommand {
         false
     @Flag(help: "Move running workflows into a namespace with another name, which can break them.") var allowRename =
         false
+    @Flag(help: "Accept that timeouts and catch-up windows end in the pause, which can fail workflows.")
+    var allowTimeouts = false
+    @Flag(help: "Move schedules with waiting triggers or backfills. Their runs stay held until you release them.")
+    var allowWaitingActions = false
     @Option(help: "An activity type that clients complete. Its attempts move as started. May be repeated.")
     var asyncActivity: [String] = []
     @Option(
@@ -113,6 +117,8 @@ struct ImportCommand: ClientCommand {
         var chosen = CutoverOptions()
         (chosen.query, chosen.phase, chosen.isForced) = (query, phase, force)
         (chosen.allowsRename, chosen.asynchronousTypes) = (allowRename, asyncActivity)
+        chosen.allowsTimeouts = allowTimeouts
+        chosen.allowsWaitingActions = allowWaitingActions
         chosen.questions = yes || check ? .none : isatty(STDIN_FILENO) != 0 ? .all : .first
         chosen.givenQuietTime = quietTime.map { .milliseconds(UInt64($0.milliseconds)) }
         chosen.givenWaitTime = wait.map { .milliseconds(UInt64($0.milliseconds)) }

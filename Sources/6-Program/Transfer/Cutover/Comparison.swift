@@ -39,6 +39,14 @@ extension Sides {
         }
     }
 
+    /// Names the workflows that have timed out on the source before their fence. Nothing is left to hold.
+    func reportTimedOut() async throws {
+        guard !options.allowsTimeouts, let began = switchMicroseconds.take() else { return }
+        try await each("status = \(Temporal.WorkflowExecutionStatus.timedOut.rawValue) AND closed >= \(began)") {
+            self.add(.timeout, $0.name, "it has timed out during the switch: check whether it has to run again")
+        }
+    }
+
     func result(
         _ outcome: ImportReport.Outcome, running: String, ended: String = "state = 'copied' AND NOT \(RunFilter.moved)"
     ) throws -> ImportReport {

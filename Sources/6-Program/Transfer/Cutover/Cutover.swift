@@ -246,9 +246,15 @@ package struct Cutover {
     private func copy() async throws {
         guard try catalog.count(RunFilter.paused) == 0 else { return }
         context.reporter.note("Phase copy: the workflows keep running on the source.")
+        let began = context.environment.clock.continuousNow
         try await settings.copy()
         try await EndedRuns(sides: sides).catchUp()
         if standing.step == .copying { try await target.update(notes: [MoveStanding.Step.copied.note]) }
+        // Deadlines have come closer during a long copy, and a refusal is free only until the workers stop.
+        let seconds = (context.environment.clock.continuousNow - began) / .seconds(1)
+        guard options.phase != .copy, seconds > PauseTimeouts.marginSeconds / 2 else { return }
+        try await settings.read()
+        guard try await survey() else { throw Sides.Stop() }
     }
 
     // MARK: - Switch
@@ -263,6 +269,7 @@ package struct Cutover {
         } else {
             guard try await attempts.ruleOutAsynchronous(waits: true) else { throw Sides.Stop() }
             context.reporter.note("Phase switch. Switch the clients and workers to the cluster now.")
+            sides.switchMicroseconds = context.environment.clock.wallMilliseconds * 1_000
             sides.waitBegan = nil
             try await EndedRuns(sides: sides).keepUp { check in
                 if options.questions == .all {
@@ -281,7 +288,8 @@ package struct Cutover {
         try await sides.saveQueues()
         try await target.update(notes: [MoveStanding.Step.switching.note])
         try await settings.schedules.pause(on: source)
-        try await RunningRuns(sides: sides).moveAll()
+        try await RunningRuns(sides: sides).moveAll(draining: settings.current.schedules)
+        try await sides.reportTimedOut()
         try await sides.saveQueues()
         let listed = ImportNote(key: Self.listedKey, value: Array("\(sides.listedMicroseconds)".utf8))
         try await target.update(notes: [MoveStanding.Step.switched.note, listed])
@@ -318,11 +326,13 @@ package struct Cutover {
         context.reporter.note("Phase release.")
         if target.record.phase == .copying {
             guard standing.step == .switched else { throw Sides.Stop() }
-            try await RunningRuns(sides: sides).holdReappeared()
+            try await ReleaseReview(sides: sides, schedules: settings.current.schedules).run()
             try await settings.complete()
         }
         try await target.release()
-        for loss in try await settings.schedules.resume(from: source) { sides.report.add(.setting, loss) }
+        for loss in try await settings.schedules.resume(from: source, reportsMissed: !options.allowsTimeouts) {
+            sides.report.add(.setting, loss)
+        }
         try await settings.compare()
     }
 }

@@ -22,6 +22,8 @@ package struct CutoverOptions {
     package var questions = Questions.none
     package var isForced = false
     package var allowsRename = false
+    package var allowsTimeouts = false
+    package var allowsWaitingActions = false
     /// The activity types whose attempts move as started.
     package var asynchronousTypes: [String] = []
     package var givenQuietTime: Nanoseconds?

@@ -191,6 +191,12 @@ final class FamilyMove {
                 )
             } else if let lost = try await sides.lostMessage(of: run) {
                 problem = (.uncertain, lost)
+            } else if problem == nil, !sides.options.allowsTimeouts, let time = run.unseenTimeoutMicroseconds,
+                time / 1_000 >= sides.target.record.beganMilliseconds
+            {
+                problem = (
+                    .timeout, "an activity or a child has timed out in the pause. A release passes that to the workflow"
+                )
             }
             let awaited = sides.awaitedAttempts(of: run).first
             if let activity = awaited ?? run.startedActivities.first {

@@ -26,11 +26,12 @@
 ///   it if it can do without its last signals and results.
 /// - `uncertain`: a worker was still active, and a message between workflows or an activity attempt was in progress at
 ///   the fence, or a child was cancelled. Compare the histories of sender and receiver, or complete the activity by its
-///   id.
+///   id. Or a schedule has started the run because of a fence: release it after the earlier runs.
 /// - `held`: the run stays held because of another problem. Resolve that problem, then release the run.
 /// - `still_running`, `missing`: only the source has the run, because it began late or no list had shown it. Repeat the
 ///   command.
 /// - `asynchronous`, `timeout`: a wait would not end, or has not. Do what the message says, and repeat the command.
+///   `timeout` also names a timeout that may end in the pause, or has. `--allow-timeouts` accepts those.
 /// - `different`: an ended run differs between the two sides. Compare the histories.
 package struct ImportReport: Encodable, Sendable {
     /// Problems, and warnings, that the report of an import names. Further problems are only counted.

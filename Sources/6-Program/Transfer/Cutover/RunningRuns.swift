@@ -1,15 +1,39 @@
 import RaftoralBase
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// Moves families until nothing selected runs on the source.
 struct RunningRuns {
     /// The passes over one family in a row. It needs two if nothing intervenes.
     private static let passCount = 4
-    /// How often an import lists again because the source's list still shows fenced runs as running.
 
     let sides: Sides
 
-    func moveAll() async throws {
+    /// A paused schedule takes the fence for the end of its run. It then drops its waiting times, but starts its next waiting
+    /// trigger or backfill. That run has to move, too.
+    func moveAll(draining schedules: [SourceSchedule]) async throws {
+        try await moveAll()
+        let began = sides.context.environment.clock.now
+        var ids = schedules.map(\.id)
+        while !ids.isEmpty {
+            ids = try await sides.context.map(ids) { try await isDraining($0) ? $0 : nil }.compactMap { $0 }
+            if try sides.catalog.count(RunFilter.pending) > 0 { try await moveAll() }
+            sides.waitBegan = began
+            if let id = ids.first { try await sides.wait("schedule '\(id)' to start or drop its waiting actions.") }
+        }
+    }
+
+    private func isDraining(_ id: String) async throws -> Bool {
+        guard let schedule = try await SourceSchedule.read(id, on: sides.source), schedule.state.paused else {
+            return false
+        }
+        let running = schedule.info.runningWorkflows.filter { !$0.runID.isEmpty }
+        try sides.catalog.mention(running)
+        // Actions that wait for a run which stays on the source keep waiting.
+        return try schedule.info.bufferSize > 0 && !running.contains { try sides.catalog.state(of: $0) == .left }
+    }
+
+    private func moveAll() async throws {
         let pending = RunFilter.pending
         var moveCount = 0
         sides.waitBegan = nil
@@ -86,19 +110,5 @@ struct RunningRuns {
         }
         if waitingCount > 0 { try await sides.wait(forWork: work, of: waitingCount) }
         if sides.hasSeenWorker || waitingCount > 0 { try await WorkerWatch(sides: sides).wait(quietTime: 0) }
-    }
-
-    /// It asks for each workflow id, because a list may not show the new run yet, and the query may not select it.
-    func holdReappeared() async throws {
-        try await sides.each(RunFilter.state(.fenced), "Looking for workflow ids that have reappeared") { row in
-            guard let newest = try await sides.describe(row.name.newest)?.info.name, newest != row.name else { return }
-            try sides.leaveReappeared(newest)
-            try await sides.keepHeld(row.name, .held, "the source has a newer run of this workflow, \(newest.runID)")
-        }
-        while try sides.catalog.count(RunFilter.besideFailed) > 0 {
-            try await sides.each(RunFilter.besideFailed) { row in
-                try await sides.keepHeld(row.name, .held, "its parent or one of its children stays held")
-            }
-        }
     }
 }

@@ -33,6 +33,8 @@ final class Sides {
     var listedMicroseconds: Int64 = 0
     /// The last poll for activities that the source has listed.
     var activityPollMicroseconds: Int64 = 0
+    /// When this command has asked the operator to switch, until it has reported the timeouts since then.
+    var switchMicroseconds: Int64?
     /// A worker has acted on a run during its move.
     var hasSeenWorker = false
     private var lastWait: (text: String, time: Nanoseconds)?

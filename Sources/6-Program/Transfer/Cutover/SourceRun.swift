@@ -30,8 +30,10 @@ struct SourceRun {
     /// The receivers of the signals and cancel requests that failed, each with the time of its last failure.
     private(set) var unreached: [UTF8Key: Int64] = [:]
     private(set) var activityQueues: Set<UTF8Key> = []
-    /// By activity type.
+    /// The shortest timeout of each activity type.
     private(set) var scheduleToStartMilliseconds: [String: Int64] = [:]
+    /// When an activity or a child has last timed out, unless a worker has acted on that.
+    private(set) var unseenTimeoutMicroseconds: Int64?
     private(set) var unansweredSignalCount = 0
     /// Starts of children and cancel requests, which can be repeated without harm.
     private var unansweredCount = 0
@@ -94,9 +96,14 @@ struct SourceRun {
             ]
         case .workflowTaskCompletedEventAttributes:
             (completedTaskCount, lastTaskMicroseconds) = (completedTaskCount + 1, time)
+            unseenTimeoutMicroseconds = nil
+        case .activityTaskTimedOutEventAttributes, .childWorkflowExecutionTimedOutEventAttributes:
+            unseenTimeoutMicroseconds = time
         case .activityTaskScheduledEventAttributes(let activity):
             activityQueues.insert(UTF8Key(activity.taskQueue?.name ?? ""))
-            scheduleToStartMilliseconds[activity.activityType.name] = activity.scheduleToStartTimeout.milliseconds
+            if case let timeout = activity.scheduleToStartTimeout.milliseconds, timeout > 0 {
+                scheduleToStartMilliseconds.merge([activity.activityType.name: timeout], uniquingKeysWith: min)
+            }
         case .workflowExecutionCancelRequestedEventAttributes(let request):
             isCancelRequested = true
             if request.externalWorkflowExecution != nil, request.externalInitiatedEventID <= 0 {
@@ -147,7 +154,7 @@ extension Temporal.WorkflowExecution {
 extension Temporal.DescribeWorkflowExecutionResponse {
     var info: Temporal.WorkflowExecutionInfo { workflowExecutionInfo ?? .init() }
     var startedActivities: [Temporal.PendingActivityInfo] {
-        pendingActivities.filter { [.started, .cancelRequested, .pauseRequested].contains($0.state) }
+        pendingActivities.filter(\.isStarted)
     }
 }
 

@@ -7,8 +7,8 @@ import RaftoralTemporalMessages
 final class Survey {
     /// A run is looked up for changes, read twice with two calls, terminated, and looked up once more.
     private static let callsPerMove = 7.0
-    /// A schedule is read again and paused. A task queue is checked for workers twice, and for its settings.
-    private static let (callsPerSchedule, callsPerQueue) = (4, 7)
+    /// A schedule is read again, paused and drained. A task queue is checked for workers twice, and for its settings.
+    private static let (callsPerSchedule, callsPerQueue) = (5, 7)
     /// The look for workers, and the lag of the last list.
     private static let fixedSeconds = 3
     /// A survey that began longer ago than this is repeated before the first fence.
@@ -22,6 +22,8 @@ final class Survey {
     private let beganMicroseconds: Int64
     private var work = ""
     private var timeouts = PauseTimeouts()
+    /// Ended runs show what later runs may do.
+    private var pastTimeouts = PauseTimeouts()
 
     init(_ sides: Sides, checksEndedRuns: Bool) {
         (self.sides, self.checksEndedRuns) = (sides, checksEndedRuns)
@@ -44,21 +46,35 @@ final class Survey {
         sides.report.pauseSeconds =
             calls == 0
             ? 0 : Self.fixedSeconds + Int(calls * secondsPerCall) + otherCalls / max(1, sides.source.callsPerSecond)
-        for schedule in schedules {
-            timeouts.add(schedule)
-            let cursor =
-                schedule.state.paused
-                ? nil : try await schedule.cursor(at: beganMicroseconds / 1_000_000, on: sides.source)
-            if let loss = schedule.loss(at: cursor) { sides.report.warn(loss) }
-        }
-        for warning in timeouts.warnings(
-            pauseSeconds: sides.report.pauseSeconds + Int(sides.options.quietTime / .seconds(1)))
-        { sides.report.warn(warning) }
+        try await checkRisks(with: schedules)
         try await checkNamespace()
         if checksEndedRuns, busyCount > 0 {
             sides.report.warn(
                 "the import will wait for work that is under way, such as \(work) (runs with such work: \(busyCount))")
         }
+    }
+
+    /// Finds the work that the move itself would fail, or start too early.
+    private func checkRisks(with schedules: [SourceSchedule]) async throws {
+        let options = sides.options
+        // A copy pauses nothing. After the first fence a refusal would only prolong the pause, so `ReleaseReview` takes over.
+        let asks = try options.phase != .copy && sides.catalog.count(RunFilter.paused) == 0
+        func report(_ kind: ImportReport.Kind, _ risk: String, isAllowed: Bool) {
+            if asks, !isAllowed { obstruct(kind, ForeignName(), risk) } else { sides.report.warn(risk) }
+        }
+        for schedule in schedules {
+            timeouts.add(schedule, at: beganMicroseconds / 1_000)
+            if let risk = try await schedule.waitingRisk(at: beganMicroseconds / 1_000_000, on: sides.source) {
+                report(.setting, risk, isAllowed: options.allowsWaitingActions)
+            }
+        }
+        let attemptSeconds = min(Int(timeouts.attemptMilliseconds / 1_000), Int(options.waitTime / .seconds(1)))
+        let seconds = sides.report.pauseSeconds + max(Int(options.quietTime / .seconds(1)), attemptSeconds)
+        let advice = options.allowsTimeouts ? "" : ": raise it, let that work end, or give --allow-timeouts"
+        for risk in timeouts.risks(pauseSeconds: seconds) {
+            report(.timeout, risk + advice, isAllowed: options.allowsTimeouts)
+        }
+        for risk in pastTimeouts.risks(pauseSeconds: seconds) { sides.report.warn(risk) }
     }
 
     /// Checks the runs that have begun or changed since the first survey, as long as an obstacle still costs no fence.
@@ -157,7 +173,11 @@ final class Survey {
         if try sides.catalog.matches(name, RunFilter.here()) {
             return obstruct(.refused, name, FamilyMove.presentProblem)
         }
-        timeouts.add(run, at: beganMicroseconds / 1_000)
+        if run.isRunning {
+            timeouts.add(run, at: beganMicroseconds / 1_000, sides.options)
+        } else {
+            pastTimeouts.add(run, at: beganMicroseconds / 1_000, sides.options)
+        }
         if let found = sides.work(of: run) {
             (work, busyCount) = (found, busyCount + 1)
             try sides.catalog.set(name, isBusy: true)

@@ -103,6 +103,15 @@ package final class RunExport {
 
     // MARK: - Moving
 
+    /// A schedule would start its waiting triggers and backfills here when `finish` deletes the run that they wait for.
+    package func requireNoWaitingActions() async throws {
+        let now = context.environment.clock.wallMilliseconds / 1_000
+        for schedule in try await SourceSchedule.all(on: cluster, context) {
+            guard let risk = try await schedule.waitingRisk(at: now, on: cluster) else { continue }
+            if try await schedule.check(query: query, on: cluster).isSelected { throw TransferFailure(risk) }
+        }
+    }
+
     private static func stopped(_ reason: String) -> TransferFailure {
         TransferFailure(
             "\(reason)\n  • Runs that are held stay held. Repeat the command to continue the move."

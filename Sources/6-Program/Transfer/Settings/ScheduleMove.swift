@@ -39,27 +39,34 @@ package struct ScheduleMove {
     }
 
     /// The runs must be released. Without a source, the originals are as the settings have them. Returns what stays behind.
-    package func resume(from source: (any NamespaceClient)?) async throws -> [String] {
+    package func resume(from source: (any NamespaceClient)?, reportsMissed: Bool = false) async throws -> [String] {
         let mover = source == nil ? Self.export(target.record.query) : target.record.id
         var losses: [String] = []
         try await context.each(schedules, showing: "Resuming schedules") { schedule in
             let found: SourceSchedule? =
                 if let source { try await SourceSchedule.read(schedule.id, on: source) } else { schedule }
             guard let original = found else { return }
-            try await takeOver(from: original, pausedBy: mover)
-            if let loss = original.loss(at: original.pause(by: mover)?.cursor) { losses.append(loss) }
+            let isTaken = try await takeOver(from: original, pausedBy: mover)
+            guard let cursor = original.pause(by: mover)?.cursor else { return }
+            if let loss = original.loss(at: cursor) { losses.append(loss) }
+            let now = context.environment.clock.wallMilliseconds / 1_000
+            if isTaken, reportsMissed, let loss = try await original.missed(since: cursor, at: now, on: target) {
+                losses.append(loss)
+            }
         }
         return losses
     }
 
-    private func takeOver(from original: SourceSchedule, pausedBy mover: String) async throws {
+    /// Returns whether the copy has taken over by this call.
+    private func takeOver(from original: SourceSchedule, pausedBy mover: String) async throws -> Bool {
         let id = original.id
         for _ in 0..<Self.attemptCount {
-            guard let copy = try await SourceSchedule.read(id, on: target), copy.isWaiting else { return }
+            guard let copy = try await SourceSchedule.read(id, on: target), copy.isWaiting else { return false }
             guard original.state.paused else {
-                return context.reporter.warn(
+                context.reporter.warn(
                     "schedule '\(id)' stays paused here, because its original is active: pause that, then unpause this one"
                 )
+                return false
             }
             // The original may have changed since it was copied.
             let update = Temporal.UpdateScheduleRequest(
@@ -70,7 +77,7 @@ package struct ScheduleMove {
                 let updated = try await SourceSchedule.read(id, on: target), updated.isWaiting
             else { continue }
             let request = try await progress(of: original, pausedBy: mover, token: updated.description.conflictToken)
-            if try await target.call(request, tolerating: [.failedPrecondition]) != nil { return }
+            if try await target.call(request, tolerating: [.failedPrecondition]) != nil { return true }
         }
         throw TransferFailure("schedule '\(id)' keeps changing here, or the cluster has no room: repeat the command")
     }

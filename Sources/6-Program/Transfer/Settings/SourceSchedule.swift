@@ -160,20 +160,65 @@ package struct SourceSchedule {
         let reached = max(min(next ?? now, now), info.createTime?.seconds ?? 0)
         guard info.bufferSize > 0, let last = info.recentActions.last else { return Cursor(seconds: reached) }
         // The API only counts the actions that wait for a run to end. They follow the last one, unless a backfill has made them.
-        let request = Temporal.ListScheduleMatchingTimesRequest(
-            namespace: server.namespace, scheduleID: id, startTime: last.scheduleTime, endTime: .init(seconds: reached))
-        let count = Int64(try await server.call(request).startTime.count)
+        let count = try await timeCount(after: last.scheduleTime, upTo: reached, on: server)
         // The list ends after 1,000 times.
         let isBacklog = count <= info.bufferSize && count < 1_000
-        let waitingCount = isBacklog ? count : 1
+        let waitingCount =
+            isBacklog ? count : min(1, try await timeCount(after: last.actualTime, upTo: reached, on: server))
         return Cursor(
             seconds: (isBacklog ? last.scheduleTime : last.actualTime)?.seconds ?? reached, waitingCount: waitingCount,
             hiddenCount: info.bufferSize - waitingCount)
     }
 
+    private func timeCount(after start: Temporal.Timestamp?, upTo seconds: Int64, on server: any NamespaceClient)
+        async throws -> Int64
+    {
+        guard start?.seconds ?? 0 < seconds else { return 0 }
+        let request = Temporal.ListScheduleMatchingTimesRequest(
+            namespace: server.namespace, scheduleID: id, startTime: start, endTime: .init(seconds: seconds))
+        return Int64(try await server.call(request).startTime.count)
+    }
+
+    // MARK: - What a move cannot carry over
+
+    /// Describes the waiting triggers and backfills. A pause does not stop them, and the API does not show their times.
+    func waitingRisk(at now: Int64, on server: any NamespaceClient) async throws -> String? {
+        guard info.bufferSize > 0, !info.runningWorkflows.isEmpty, !hasMoved else { return nil }
+        // Under these policies, none of the schedule's own times waits.
+        let hasNoBacklog = [.skip, .allowAll].contains(description.schedule?.policies?.overlapPolicy)
+        // Only a backfill acts for a time before the schedule existed. An imported schedule has older actions, too.
+        let created = info.createTime?.seconds ?? 0
+        let isBackfilling = info.recentActions.suffix(1).contains {
+            $0.scheduleTime?.seconds ?? 0 < created && $0.actualTime?.seconds ?? 0 >= created
+        }
+        let count =
+            state.paused || hasNoBacklog || isBackfilling
+            ? info.bufferSize : try await cursor(at: now, on: server).hiddenCount
+        guard count > 0 else { return nil }
+        return
+            "schedule '\(id)' has \(count) waiting actions, as of triggers or backfills, which it would start on the source "
+            + "while their predecessor is still running: let them finish, or give --allow-waiting-actions"
+    }
+
     func loss(at cursor: Cursor?) -> String? {
         guard let count = cursor?.hiddenCount, count > 0 else { return nil }
-        return "schedule '\(id)' has \(count) waiting actions that do not move: repeat its triggers and backfills here"
+        return "schedule '\(id)' has \(count) waiting actions that its copy does not take over: "
+            + "repeat the triggers and backfills that have no run on either side"
+    }
+
+    var catchUpSeconds: Int64? {
+        let seconds = (description.schedule?.policies?.catchupWindow).milliseconds / 1_000
+        return seconds > 0 ? seconds : nil
+    }
+
+    /// Describes the times that the copy skips because the pause has outlasted the catch-up window.
+    func missed(since cursor: Cursor, at now: Int64, on server: any NamespaceClient) async throws -> String? {
+        guard let window = catchUpSeconds, !state.limitedActions || state.remainingActions > 0 else { return nil }
+        let count = try await timeCount(after: .init(seconds: cursor.seconds), upTo: now - window, on: server)
+        guard count > cursor.waitingCount else { return nil }
+        return
+            "the pause has outlasted the catch-up window of schedule '\(id)': backfill the times that have no action, "
+            + "between the Unix times \(cursor.seconds) and \(now - window)"
     }
 }
 

@@ -134,9 +134,13 @@ final class RunCatalog {
         ) { $0.text(0) }
     }
 
-    /// Some runs that have yet to move from a task queue. Only one that has had a workflow task passes a query to a worker.
+    /// Some runs that have yet to move from a task queue. Only one that has had a workflow task, and is not paused,
+    /// passes a query to a worker.
     func samples(of queue: String) throws -> [Row] {
-        try rows("queue = ? AND \(Filter.open) ORDER BY checked_length > 3 DESC LIMIT 4", [.text(queue)])
+        let paused = Temporal.WorkflowExecutionStatus.paused.rawValue
+        return try rows(
+            "queue = ? AND \(Filter.open) AND status != \(paused) ORDER BY checked_length > 3 DESC LIMIT 4",
+            [.text(queue)])
     }
 
     /// The next ended runs to copy. Those of one workflow come oldest first.

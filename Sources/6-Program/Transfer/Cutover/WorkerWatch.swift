@@ -1,11 +1,10 @@
 import RaftoralBase
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
-import RaftoralTransport
 
 /// Waits for the workers of the source to stop.
 ///
-/// Temporal lists a poller for 5 minutes after it has left, with the time of its last poll. A later time, or the answer to a query, proves
+/// Temporal lists a poller for 5 minutes after it has left, with the time of its last poll. A later time, or its own answer to a query, proves
 /// that a worker lives. Nothing proves the opposite, so the watch waits for a time without either, by its own clock.
 struct WorkerWatch {
     private static let probeTime = Nanoseconds.seconds(2)
@@ -50,14 +49,9 @@ struct WorkerWatch {
     }
 
     private func answersQuery(on queue: String) async throws -> Bool {
-        let codes = try await sides.context.map(try sides.catalog.samples(of: queue)) { row in
-            await sides.source.probe(
-                Temporal.QueryWorkflowRequest(
-                    namespace: sides.source.namespace, execution: row.name, query: .init(queryType: "__stack_trace")),
-                timeout: Self.probeTime)
-        }
-        // A query that the worker fails has the code INVALID_ARGUMENT.
-        return codes.contains(.ok) || codes.contains(.invalidArgument)
+        try await sides.context.map(try sides.catalog.samples(of: queue)) { row in
+            await sides.source.workerAnswersQuery(of: row.name, timeout: Self.probeTime)
+        }.contains(true)
     }
 
     private func newestPoller(of queue: String) async throws -> Temporal.PollerInfo? {

@@ -9,6 +9,7 @@ package final class TemporalSource: NamespaceClient {
     package let address: HostPort
     package let namespace: String
     private let context: TransferContext
+    private let channel: GRPCChannel
     private let client: NodeClient
     private let timeout: Nanoseconds
     private var pace: CallPace
@@ -42,9 +43,10 @@ package final class TemporalSource: NamespaceClient {
         }
         var limits = WireLimits()
         limits.messageByteCountMax = Self.answerByteCountMax
-        client = NodeClient(
-            environment: environment, limits: limits, target: address,
+        channel = GRPCChannel(
+            environment, target: address, authority: nil, receiver: nil, limits: limits,
             random: SeededRandom(seed: environment.randomSeed))
+        client = NodeClient(channel, environment)
     }
 
     /// How the journal names the source.
@@ -93,15 +95,28 @@ package final class TemporalSource: NamespaceClient {
         }
     }
 
-    /// Makes one attempt, and returns only its code.
-    func probe<Request: MethodRequest>(_ request: Request, timeout: Nanoseconds) async -> GRPCCode {
+    /// Whether a worker polls for a query of the run. The status code does not tell: the server itself rejects the query of a
+    /// paused run with `OK`, and a forbidden one with `INVALID_ARGUMENT`, which is also the code of a worker's failure.
+    func workerAnswersQuery(of run: Temporal.WorkflowExecution, timeout: Nanoseconds) async -> Bool {
         await context.pause(pace.reserve(at: context.environment.clock.now))
-        do throws(GRPCStatus) {
-            _ = try await client.call(
-                Request.methodPath, RawMessage(request.encoded()), RawMessage.self, timeout: timeout)
-            return .ok
-        } catch {
-            return error.code
+        let request = Temporal.QueryWorkflowRequest(
+            namespace: namespace, execution: run, query: .init(queryType: "__stack_trace"))
+        let path = Temporal.QueryWorkflowRequest.methodPath
+        return await context.environment.executor.outcome { completion in
+            weak var sent: ClientCall?
+            let call = channel.unary(path, request.encoded(), metadata: Metadata(), timeout: timeout) { result in
+                guard case .success(let bytes) = result else { return completion(Self.hasWorkerFailed(sent)) }
+                completion((try? Temporal.QueryWorkflowResponse(decoding: bytes))?.queryRejected == nil)
+            }
+            sent = call
+            return { call.cancel() }
+        }
+    }
+
+    private static func hasWorkerFailed(_ query: ClientCall?) -> Bool {
+        let details = query?.responseTrailers.bytes("grpc-status-details-bin").first ?? []
+        return NumberedFields(details[...]).parts(StatusField.details).contains {
+            $0.text(AnyField.typeURL).hasSuffix("/temporal.api.errordetails.v1.QueryFailedFailure")
         }
     }
 

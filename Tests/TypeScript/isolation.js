@@ -54,7 +54,7 @@ function defineGenerated(app, ledger) {
         await calls.read(node, seen[0]);
       },
       async saga({ name, parts }) {
-        const block = async () => {
+        const block = async (ctx) => {
           await ctx.step(name, () => {}, { undo: () => write(name) });
           await sequence(parts);
           throw new Failed("sold out");

@@ -12,8 +12,8 @@ async function* orders(program, run = new OneRun(), mails = {}) {
   const app = new App("queue", { strict: true });
   app.function("main", async (ctx) => {
     ctx.onQuery("seen", () => null);
-    const step = (name, label) => ctx.step(name, () => label);
-    await program(step, (label) => () => step("mail", label), ctx);
+    const step = (name, label, own = ctx) => own.step(name, () => label);
+    await program(step, (label, own) => () => step("mail", label, own), ctx);
   });
   run.deploy(app);
   equal((await run.task()).stall, undefined);
@@ -39,10 +39,10 @@ const SAFE = {
   race: polls("race"),
   any: polls("any"),
   "joins within helpers": async (step, mail, ctx) => {
-    const inner = ctx.saga(() => Promise.all([step("a").then(mail(1)), step("b")]));
+    const inner = ctx.saga((own) => Promise.all([step("a", 0, own).then(mail(1, own)), step("b", 0, own)]));
     await nested(Promise.all([inner, step("c")]), 10);
     await mail(2)();
-    await ctx.race([() => step("d")]);
+    await ctx.race([(own) => step("d", 0, own)]);
     await mail(3)();
   },
 };

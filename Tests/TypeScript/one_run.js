@@ -12,6 +12,7 @@ const EXECUTION = { workflowId: "run", runId: "5f0c7a52-93a1-4d0e-8a57-0c2f6f1b7
 const LIMITS = { historyEvents: 51_200, historyBytes: 50 << 20, pausesSteps: true };
 const EVENTS_OF_COMMANDS = {
   scheduleActivityTask: "activityTaskScheduled",
+  requestCancelActivityTask: "activityTaskCancelRequested",
   startTimer: "timerStarted",
   cancelTimer: "timerCanceled",
   recordMarker: "markerRecorded",
@@ -105,6 +106,12 @@ class OneRun {
     this.add("workflowTaskCompleted", { sdkMetadata: completion.sdkMetadata });
     for (const command of completion.commands) {
       const field = Object.keys(command).find((name) => name.endsWith("CommandAttributes"));
+      if (command.protocolMessageCommandAttributes) {
+        const [updateId, kind] = command[field].messageId.split("/");
+        if (kind === "Acceptance") this.add("workflowExecutionUpdateAccepted", { protocolInstanceId: updateId });
+        else this.add("workflowExecutionUpdateCompleted", { meta: { updateId } });
+        continue;
+      }
       const startedEventId = this.openTimers().find(({ timerId }) => timerId === command[field].timerId)?.id;
       this.add(
         EVENTS_OF_COMMANDS[field.replace("CommandAttributes", "")],

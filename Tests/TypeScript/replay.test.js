@@ -109,7 +109,7 @@ test("code cannot catch the failure of a step that another server has not paused
 });
 
 test("the text of a compensation decides nothing", async () => {
-  const body = (ctx) => ctx.saga((undo) => undo("log", () => "undoneKey") ?? ctx.sleep("1h"));
+  const body = (ctx) => ctx.saga((ctx) => ctx.undo("log", () => "undoneKey") ?? ctx.sleep("1h"));
   equal(await deployed(new OneRun(), body), { answer: [] });
 });
 
@@ -122,7 +122,8 @@ test("any text names a step with a key of its own, and the context can be destru
 test("handlers see the stores of their function, and their draws replay", async (t) => {
   const tenants = new AsyncLocalStorage();
   const body = (ctx, seen = []) => {
-    ctx.onUpdate("add", async () => seen.push(ctx.uuid(), await ctx.step("read", () => tenants.getStore())) && seen);
+    const add = async (ctx) => seen.push(ctx.uuid(), await ctx.step("read", () => tenants.getStore())) && seen;
+    ctx.onUpdate("add", add, { context: true });
     ctx.onQuery("seen", () => [...seen, tenants.getStore()]);
     return ctx.receive("end");
   };
@@ -134,7 +135,7 @@ test("handlers see the stores of their function, and their draws replay", async 
 
 test("a run that is woken from outside shows as stuck, although it also waits for a timer", async (t) => {
   const late = (ctx) => sleep(1).then(() => work(ctx));
-  const { fn, logged } = await served(t, (ctx) => ctx.race([() => late(ctx).catch(() => "fallback"), ctx.sleep("1h")]));
+  const { fn, logged } = await served(t, (ctx) => ctx.race([(ctx) => late(ctx).catch(() => "fallback"), ctx.sleep("1h")]));
   const run = await fn.start();
   // Each of 3 disturbances is logged, and so is each task that fails.
   await until(() => logged.length > 6);

@@ -5,6 +5,7 @@ const { appendFileSync, existsSync } = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { App, Failed } = require("raftoral");
 const { replay } = require("raftoral/testing");
+const { limiter } = require("./limiter");
 
 const OPTIONS = JSON.parse(process.argv[2]);
 const app = new App(OPTIONS.queue, { lease: 1000 * OPTIONS.lease, onMaxAttempts: OPTIONS.choice ?? undefined });
@@ -42,10 +43,10 @@ const bound = (ctx, what, body = act, options = {}) =>
   ctx.step(what, (attempt) => body(attempt, what), { undo: revert(what), schema, backoff: 1, backoffMax: 1, ...options });
 
 app.function("mixed", (ctx) =>
-  ctx.saga(async (undo) => {
-    undo("reserve", (attempt) => write(attempt, "undo reserve"));
+  ctx.saga(async (ctx) => {
+    ctx.undo("reserve", (attempt) => write(attempt, "undo reserve"));
     await ctx.step("reserve", (attempt) => act(attempt, "reserve"));
-    await ctx.saga(() => bound(ctx, "charge", act, { attempts: 1 }));
+    await ctx.saga((ctx) => bound(ctx, "charge", act, { attempts: 1 }));
     await bound(ctx, "hold");
     await ctx.race([bound(ctx, "unsent"), async () => {}]);
     await bound(ctx, "declined");
@@ -53,48 +54,35 @@ app.function("mixed", (ctx) =>
 );
 
 app.function("outlives", (ctx) =>
-  ctx.saga(async () => {
-    const [branch] = await ctx.saga(async () => [ctx.saga(() => bound(ctx, "charge"))]);
+  ctx.saga(async (ctx) => {
+    const [branch] = await ctx.saga(async (ctx) => [ctx.saga((ctx) => bound(ctx, "charge"))]);
     await branch;
     throw new Failed("sold out");
   }),
 );
 
 app.function("hangs", (ctx, what, onMaxAttempts) =>
-  ctx.saga(async () => {
+  ctx.saga(async (ctx) => {
     await bound(ctx, what, hang, { attempts: 1, timeout: "1s", onMaxAttempts });
     throw new Failed("sold out");
   }),
 );
 
 app.function("branches", (ctx) =>
-  ctx.saga(() => Promise.all([bound(ctx, "charge", hang), ctx.receive("go").then(() => bound(ctx, "declined"))])),
+  ctx.saga((ctx) => Promise.all([bound(ctx, "charge", hang), ctx.receive("go").then(() => bound(ctx, "declined"))])),
 );
 
 app.function("undoes", (ctx, ...names) =>
-  ctx.saga(async () => {
+  ctx.saga(async (ctx) => {
     for (const name of names) await bound(ctx, name, act, { onMaxAttempts: "fail" });
     throw new Failed("sold out");
   }),
 );
 
-/** As p-limit 4 with one slot: whoever frees it calls the next callback, in its own async context. */
-function limiter() {
-  const queue = [];
-  const next = () => {
-    queue.shift();
-    queue[0]?.();
-  };
-  return (work) =>
-    new Promise((resolve, reject) => {
-      if (queue.push(() => work().then(resolve, reject).then(next)) === 1) queue[0]();
-    });
-}
-
-app.function("limited", async (ctx, failing, isNamed) => {
+app.function("limited", async (ctx, failing, usesOwn) => {
   const limit = limiter();
-  const sell = (seller) => async (saga) => {
-    await limit(() => bound(ctx, seller, act, isNamed ? { saga } : {}));
+  const sell = (seller) => async (own) => {
+    await limit(() => bound(usesOwn ? own : ctx, seller));
     if (seller === failing) throw new Failed("sold out");
   };
   return (await Promise.allSettled([ctx.saga(sell("ann")), ctx.saga(sell("bob"))])).map(({ status }) => status);
@@ -102,7 +90,7 @@ app.function("limited", async (ctx, failing, isNamed) => {
 
 app.function("mistaken", async (ctx, kind) => {
   if (kind === "outside") await bound(ctx, "charge");
-  await ctx.saga(() => bound(ctx, "charge", act, { undo: "refund" }));
+  await ctx.saga((ctx) => bound(ctx, "charge", act, { undo: "refund" }));
 });
 
 if (OPTIONS.replay) replay(app, OPTIONS.replay).then(console.log);

@@ -23,6 +23,10 @@ const buy = app.function("buy", async (ctx, order: { cents: number }) => {
   // @ts-expect-error
   const text: string = await ctx.receive(approval);
   const first: boolean | number = await ctx.race([ctx.receive(approval), () => ctx.child(ship, text)]);
+  const second: number = await ctx.saga(({ race }) => race([(ctx) => ctx.child(ship, text)]));
+  await ctx.saga(async (undo) => undo("release", () => second));
+  ctx.onUpdate("pay", (ctx, cents: number) => ctx.sleep(cents), { context: true, validator: (cents) => cents > 0 });
+  ctx.onUpdate("note", (cents: number) => cents, { validator: (cents) => cents > 0 });
   return first ? receipt.key : ctx.continueAsNew(order);
 });
 

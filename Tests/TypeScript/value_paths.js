@@ -23,7 +23,7 @@ async function body(ctx, { value, isFirst, drawn }) {
   await ctx.step("ready", () => ready());
   const orders = [drawn, await ctx.step("load", () => ({}), { schema }), await ctx.receive(signal("order", schema))];
   await ctx.step("note", () => seen.push(orders));
-  const saga = ctx.saga(async () => {
+  const saga = ctx.saga(async (ctx) => {
     const stepped = await ctx.step("echo", () => value, { undo: (_, result) => seen.push(result) });
     await ctx.step("refuse", () => Promise.reject(new Failed("no", { details: [stepped] })));
   });

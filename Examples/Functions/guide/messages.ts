@@ -1,7 +1,7 @@
 // The examples of docs/functions/messages.md.
 
 import { strict as assert } from "node:assert";
-import { App, Failed, signal } from "raftoral";
+import { App, type Context, Failed, signal } from "raftoral";
 import { bank } from "./services";
 
 export const app = new App("approvals", { strict: true });
@@ -24,14 +24,14 @@ export const review = app.function("review", async (ctx, purchaseId: string, cen
 export const fundraiser = app.function("fundraiser", async (ctx, goal: number) => {
   let total = 0;
 
-  async function donate(cents: number): Promise<string> {
+  async function donate(ctx: Context, cents: number): Promise<string> {
     const receipt = await ctx.step("charge", ({ key }) => bank.charge(cents, { idempotencyKey: key }));
     total += cents;
     return receipt;
   }
 
   ctx.onQuery("total", () => total);
-  ctx.onUpdate("donate", donate, { validator: (cents) => cents > 0 });
+  ctx.onUpdate("donate", donate, { context: true, validator: (cents) => cents > 0 });
   await ctx.until(() => total >= goal);
   await ctx.waitForUpdates();
   return total;

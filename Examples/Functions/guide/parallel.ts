@@ -1,6 +1,6 @@
 // The examples of docs/functions/parallel.md.
 
-import { App } from "raftoral";
+import { App, type Context } from "raftoral";
 import { sendMail, warehouse } from "./services";
 
 export const app = new App("fulfillment", { strict: true });
@@ -11,7 +11,7 @@ export const reserveAll = app.function("reserveAll", async (ctx, items: string[]
 });
 
 export const track = app.function("track", async (ctx) => {
-  const delivery = async (): Promise<string> => {
+  const delivery = async (ctx: Context): Promise<string> => {
     await ctx.receive("collected");
     await ctx.receive("delivered");
     return "on time";

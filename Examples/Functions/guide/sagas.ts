@@ -9,12 +9,11 @@ import { bank, warehouse } from "./services";
 export const app = new App("checkouts", { strict: true });
 
 export const checkout = app.function("checkout", async (ctx, items: string[], cents: number) => {
-  return await ctx.saga(async (saga) => {
+  return await ctx.saga(async (ctx) => {
     for (const item of items) {
-      await ctx.step(`reserve-${item}`, () => warehouse.reserve(item), { saga, undo: () => warehouse.release(item) });
+      await ctx.step(`reserve-${item}`, () => warehouse.reserve(item), { undo: () => warehouse.release(item) });
     }
     const receipt = await ctx.step("charge", ({ key }) => bank.charge(cents, { idempotencyKey: key }), {
-      saga,
       undo: ({ undoneKey }, _receipt) => bank.refund({ chargeKey: undoneKey }),
     });
     if (!(await ctx.receive(approval))) throw new Failed("not approved");
@@ -23,8 +22,8 @@ export const checkout = app.function("checkout", async (ctx, items: string[], ce
 });
 
 export const hold = app.function("hold", async (ctx, item: string) => {
-  await ctx.saga(async (undo) => {
-    undo("release", () => warehouse.release(item), { attempts: 20 });
+  await ctx.saga(async (ctx) => {
+    ctx.undo("release", () => warehouse.release(item), { attempts: 20 });
     await ctx.child(reserveAll, [item]);
     await ctx.receive("collected", { timeout: "1h" });
   });

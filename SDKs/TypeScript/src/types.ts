@@ -24,15 +24,16 @@ export type Undo = (name: string, body: StepBody, options?: StepOptions) => void
 interface Undoable<T> {
   /** It runs after the step's last attempt has ended. Without a `result` the step may have acted, too: use `undoneKey`. */
   undo?: (attempt: Attempt, result: T | undefined) => unknown;
-  /** The argument of the block of `ctx.saga`. A step with `undo` needs it if sagas run side by side. */
-  saga?: Undo;
 }
 
-/** A call of the context, or a function that makes several. */
-export type Racer = Promise<unknown> | (() => Promise<unknown>);
-export type Winner<T> = Awaited<T extends () => infer Result ? Result : T>;
+/** A call of the context, or a branch that makes several on the context that it gets. */
+export type Racer = Promise<unknown> | ((ctx: Context) => Promise<unknown>);
+export type Winner<T> = Awaited<T extends (ctx: Context) => infer Result ? Result : T>;
 
-/** The first argument of a durable function. The function must await nothing but its calls, and what it derives from them. */
+/**
+ * The first argument of a durable function. The function must await nothing but its calls, and what it derives from them.
+ * Each block gets a context of its own, and an operation belongs to the context on which it is called.
+ */
 export interface Context {
   /** The id under which the run was started. */
   readonly id: string;
@@ -62,10 +63,22 @@ export interface Context {
   /** As `Promise.race`, but it cancels the losers, and waits until their work has ended. */
   race<T extends readonly Racer[]>(racers: T): Promise<Winner<T[number]>>;
   /** Runs the compensations in reverse order if `block` fails or is cancelled. */
-  saga<T>(block: (undo: Undo) => Promise<T>): Promise<T>;
+  saga<T>(block: (ctx: Context & Undo) => Promise<T>): Promise<T>;
+  /** Registers a compensation with the saga of this context. Call it before the work, which may act and then fail. */
+  undo(name: string, body: StepBody, options?: StepOptions): void;
+  /** Runs `block` although this context is cancelled. No cancellation reaches it, and races and sagas wait for it. */
+  cleanUp<T>(block: (ctx: Context) => Promise<T>): Promise<T>;
+  /** Throws `Cancelled` if the run is cancelled, or this block has lost its race or failed. Begin queued work with it. */
+  throwIfCancelled(): void;
 
   /** The handler must change nothing. It also answers after the run has ended. */
   onQuery<A extends unknown[] = never[]>(name: string, handler: ((...args: A) => unknown) & Carried<A>): void;
+  /** The handler gets a context of its own before the arguments. In a strict app, it needs that to run steps or to wait. */
+  onUpdate<A extends unknown[]>(
+    name: string,
+    handler: ((ctx: Context, ...args: A) => unknown) & Carried<A>,
+    options: { context: true; validator?: (...args: A) => unknown },
+  ): void;
   /** A validator that throws or returns false rejects the update without a trace. */
   onUpdate<A extends unknown[]>(
     name: string,

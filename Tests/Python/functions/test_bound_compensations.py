@@ -70,7 +70,7 @@ def test_a_limiter_cannot_give_a_step_to_another_saga(site):
         run = site.start("limited", failing, True)
         assert result(run) == outcomes and undone(site, run) == [(failing, 2001)]
     run = site.start("limited", "bob", False)
-    assert "name its saga" in site.stall(run).message and site.effects(run) == ["ann"]
+    assert "outer context" in site.stall(run).message and site.effects(run) == []
 
 
 def test_a_compensation_waits_for_a_body_that_acts_late(site):

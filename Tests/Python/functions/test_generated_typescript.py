@@ -16,6 +16,12 @@ def test_an_edit_that_is_deployed_at_any_task_continues_rightly_or_stalls(tmp_pa
     assert report["faults"] == [] and report["stalled"] and report["continued"]
 
 
+def test_sagas_and_races_give_one_ledger_through_any_limiter_or_stall(tmp_path):
+    report = json.loads(output(tmp_path, *node_command(), FOLDER / "blocks.js", json.dumps({"first": 0, "count": 60 * SCALE})))
+    print(report)
+    assert report["faults"] == [] and report["ended"]["swapping"] and len(report["stalled"]) == 3
+
+
 @needs_raftoral
 def test_the_single_rules_hold(program, processes, address, tmp_path, monkeypatch):
     for words in ["create", "acme"], ["create", "small"], ["update", "small", "--max-history-bytes", 1 << 20]:
@@ -25,5 +31,5 @@ def test_the_single_rules_hold(program, processes, address, tmp_path, monkeypatc
     monkeypatch.setenv("RAFTORAL_ADDRESS", address)
     unpack(next(RELEASES.glob("*/raftoral-0.5.0*.tgz")), tmp_path / "released")
     monkeypatch.setenv("RELEASED", str(tmp_path / "released/package"))
-    for name in "keys.test.js", "replay.test.js", "upgrade.test.js":
+    for name in "blocks.test.js", "keys.test.js", "replay.test.js", "upgrade.test.js":
         assert "# fail 0" in output(tmp_path, *node_command(), "--test-reporter=tap", FOLDER / name)

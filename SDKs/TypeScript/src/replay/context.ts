@@ -1,6 +1,6 @@
 // What a durable function can do. types.ts describes each member.
 
-import { TimedOut } from "../errors";
+import { Cancelled, TimedOut } from "../errors";
 import type { Duration, Logger, Schema, StepOptions } from "../options";
 import type { Context, Racer, Signal, StepBody, Undo } from "../types";
 import { milliseconds } from "../wire/durations";
@@ -10,13 +10,15 @@ import { pack, put, sizeOf } from "../wire/values";
 import type { Startable } from "./host";
 import { digest, uuid5 } from "./ids";
 import { marker, PATCH_MARKER } from "./markers";
-import { Operation } from "./operation";
+import { type Branch, Operation } from "./operation";
 import { Activity, Child, checkOptions, checkStep, Step, Wait } from "./operations";
+import { checkTakesContext, innermost, ownerOf } from "./ownership";
 import type { Run } from "./run";
 import { callerOf } from "./runtime";
-import { type BoundUndo, boundStep, checkOnlySaga, Saga, withinSaga } from "./saga";
-import { race } from "./scopes";
+import { type BoundUndo, boundStep, Saga, sagaFor } from "./saga";
+import { type ContextOf, cleanUp, race } from "./scopes";
 import type { DrawKind } from "./seen";
+import { scopes } from "./state";
 import type { Handler } from "./updates";
 import { attached } from "./variables";
 
@@ -36,8 +38,11 @@ const WAITS: Record<Call, boolean> = {
   send: true,
   race: true,
   saga: true,
+  cleanUp: true,
   waitForUpdates: true,
   now: true,
+  undo: false,
+  throwIfCancelled: false,
   onQuery: false,
   onUpdate: false,
   random: false,
@@ -52,17 +57,33 @@ function isStartable(fn: unknown): fn is Startable {
   return typeof (fn as Startable | undefined)?.startFields === "function";
 }
 
+/** The argument of a saga's block is its context, and also the function `undo` of release 0.5. */
+function callable(context: Context, undo: Undo): Context & Undo {
+  const holder = (name: string | symbol): object => (name in undo ? undo : context);
+  return new Proxy(undo, {
+    has: (_, name) => name in holder(name),
+    get: (_, name) => Reflect.get(holder(name), name),
+    set: (_, name, value) => Reflect.set(holder(name), name, value),
+  }) as Context & Undo;
+}
+
 export class RunContext implements Context {
   readonly #run: Run;
+  /** Of its block. The function's own context has none. */
+  readonly #scope: Branch | undefined;
+  readonly #contextOf: ContextOf = (scope) => new RunContext(this.#run, scope);
   readonly #bound: Partial<Record<Call, Handler>> = {};
 
   // Each call first checks that the function itself makes it. It is bound on demand, so that a function can take `{ step }`.
   static {
     for (const [name, waits] of Object.entries(WAITS) as [Call, boolean][]) {
       const method = RunContext.prototype[name] as Handler;
+      const isOwned = waits || name === "undo" || name === "throwIfCancelled";
       Object.defineProperty(RunContext.prototype, name, {
         get(this: RunContext): Handler | undefined {
-          this.#bound[name] ??= (...args) => (waits ? this.#run.denial() : this.#run.checkAccess()) ?? method.apply(this, args);
+          this.#bound[name] ??= (...args) =>
+            (waits ? this.#run.denial() : this.#run.checkAccess()) ??
+            (isOwned ? this.#callAsOwner(name, method, args) : method.apply(this, args));
           return this.#bound[name];
         },
         set(this: RunContext, replacement: Handler): void {
@@ -72,8 +93,15 @@ export class RunContext implements Context {
     }
   }
 
-  constructor(run: Run) {
+  constructor(run: Run, scope?: Branch) {
     this.#run = run;
+    this.#scope = scope;
+  }
+
+  /** Within the method, `run.scope()` is the owner of the call. */
+  #callAsOwner(name: Call, method: Handler, args: unknown[]): unknown {
+    const owner = ownerOf(this.#run, this.#scope, name, args[0]);
+    return owner === this.#run.scope() ? method.apply(this, args) : scopes.run(owner, () => method.apply(this, args));
   }
 
   get id(): string {
@@ -88,19 +116,15 @@ export class RunContext implements Context {
     return this.#run.seemsLong && !this.#run.updates?.runningCount;
   }
 
-  step(name: string, body: StepBody, options?: Options & { undo?: BoundUndo; saga?: Undo }): Promise<never> {
+  step(name: string, body: StepBody, options?: Options & { undo?: BoundUndo }): Promise<never> {
     const run = this.#run;
-    if (options && ("undo" in options || "saga" in options)) {
-      const { undo, saga, ...others } = options;
-      const begin = (): Promise<never> =>
-        undo === undefined ? this.step(name, body, others) : boundStep(run, name, body, others, undo).promise;
-      if (saga !== undefined) return withinSaga(run, saga, begin);
-      if (undo !== undefined) checkOnlySaga(run, name);
-      return begin();
+    if (options && "undo" in options) {
+      const { undo, ...others } = options;
+      return undo === undefined ? this.step(name, body, others) : boundStep(run, this.#scope, name, body, others, undo).promise;
     }
     checkStep(run, name, body, options);
     const id = run.stepId(name);
-    if (run.undos.length === 1) run.undos[0].undone = id;
+    run.offerKey(id);
     const step = new Step(run, id, name, body, options ?? {});
     step.schema = options?.schema;
 
@@ -186,20 +210,40 @@ export class RunContext implements Context {
   }
 
   race(racers: readonly Racer[]): Promise<never> {
-    return race(this.#run, racers) as Promise<never>;
+    return race(this.#run, racers, this.#contextOf) as Promise<never>;
   }
 
-  saga<T>(block: (undo: Undo) => Promise<T>): Promise<T> {
-    return new Saga(this.#run).guard(block);
+  saga<T>(block: (ctx: Context & Undo) => Promise<T>): Promise<T> {
+    checkTakesContext(this.#run, block, "ctx.saga(async (ctx) => …)");
+    const saga = new Saga(this.#run, this.#run.scope());
+    return saga.guard((undo) => block(callable(this.#contextOf(saga), undo)));
+  }
+
+  undo(name: string, body: StepBody, options: StepOptions = {}): void {
+    checkStep(this.#run, name, body, options);
+    if (!this.#scope?.isClosed()) sagaFor(this.#run, this.#scope, `ctx.undo("${name}")`).add(name, body, options);
+  }
+
+  cleanUp<T>(block: (ctx: Context) => Promise<T>): Promise<T> {
+    return cleanUp(this.#run, block, this.#contextOf);
+  }
+
+  throwIfCancelled(): void {
+    const scope = this.#run.scope();
+    if (!(scope ? scope.isCancelled || scope.isCancelledAbove() : this.#run.isCancelRequested)) return;
+    scope?.noteCancelled();
+    throw new Cancelled("the work was cancelled");
   }
 
   onQuery(name: string, handler: unknown): void {
     this.#run.queries.set(name, attached(handler as Handler));
   }
 
-  onUpdate(name: string, handler: unknown, options: { validator?: unknown } = {}): void {
-    checkNames(options, ["validator"]);
-    this.#run.ownUpdates().register(name, handler as Handler, options.validator as Handler);
+  onUpdate(name: string, handler: unknown, options: { validator?: unknown; context?: boolean } = {}): void {
+    const [run, given] = [this.#run, handler as Handler];
+    checkNames(options, ["validator", "context"]);
+    const call: Handler = options.context ? (...args) => given(new RunContext(run, run.scope()), ...args) : given;
+    run.ownUpdates().register(name, innermost(run, this.#scope), call, options.validator as Handler);
   }
 
   async now(): Promise<Date> {

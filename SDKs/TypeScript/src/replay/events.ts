@@ -107,7 +107,7 @@ const HANDLERS: Handlers = {
   workflowExecutionCancelRequested(run) {
     if (run.isCancelRequested) return;
     run.isCancelRequested = true;
-    run.cancelAll(run.open.values());
+    run.cancelAll([...run.open.values()].filter((operation) => !operation.scope?.isShielded));
     run.wake();
   },
 

@@ -11,10 +11,19 @@ import type { ResultKind } from "./room";
 export interface Branch {
   readonly run: Owner;
   readonly parent: Branch | undefined;
+  /** Where it was begun or registered. Handlers and clean-ups have no parent, because they outlast that scope. */
+  readonly origin: Branch | undefined;
+  /** Within a clean-up, which no cancellation from outside reaches. */
+  readonly isShielded: boolean;
+  readonly hasEnded: boolean;
   readonly updateId: string | undefined;
   readonly isCancelled: boolean;
   isClosed(): boolean;
   isCancelledAbove(): boolean;
+  /** Whether it is within the loser of a strict race, whose code has got `Cancelled`. */
+  knowsItsLoss(): boolean;
+  /** Says that its code gets `Cancelled`. */
+  noteCancelled(): void;
 }
 
 /** A run, as its operations see it. */
@@ -84,6 +93,7 @@ export class Operation {
     if (!this.run.open.delete(this.id)) return;
     this.run.unsent.delete(this);
     this.run.wake(this.moment);
+    if (this.isUnwanted) this.scope?.noteCancelled();
     if (this.isUnwanted || error) {
       this.promise.catch(ignore);
       this.reject(this.isUnwanted ? new Cancelled(`${this.id} was cancelled`) : error);

@@ -69,9 +69,16 @@ export class Run extends RunState {
     this.outcome ??= outcome;
     if (!this.sagas.size && !this.updates) return;
     // A branch that the function leaves behind within a saga compensates before the run ends.
-    this.until(() => !this.updates?.areWorking()).then(() => {
+    this.until(() => !this.isWindingUp()).then(() => {
       for (const abandon of this.sagas.values()) abandon();
     });
+  }
+
+  /** Whether a handler or a clean-up can still continue. After the function's end, only operations with commands end. */
+  private isWindingUp(): boolean {
+    return (
+      this.updates?.areWorking() || (this.cleanUps.size > 0 && [...this.open.values()].some((one) => one.command || one.eventId))
+    );
   }
 
   protected waitsForNothing(): void {
@@ -121,7 +128,7 @@ export class Run extends RunState {
   }
 
   hasEnded(): boolean {
-    return Boolean(this.outcome) && !this.sagas.size && !this.updates?.areWorking();
+    return Boolean(this.outcome) && !this.sagas.size && !this.isWindingUp();
   }
 
   closingCommand(): Init<api.Command> | undefined {

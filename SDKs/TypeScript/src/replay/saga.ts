@@ -1,13 +1,14 @@
 // Compensations that run when a block fails or is cancelled.
 
-import { Cancelled, Failed, ignore, intended, UsageError } from "../errors";
+import { Failed, ignore, intended, UsageError } from "../errors";
 import type { Schema, StepOptions } from "../options";
 import type { Attempt, StepBody, Undo } from "../types";
 import type { StepID } from "./ids";
 import type { Branch } from "./operation";
 import { checkStep, Step } from "./operations";
+import { refuseOuterContext } from "./ownership";
 import { Scope } from "./scopes";
-import { type RunState, scopes } from "./state";
+import type { RunState } from "./state";
 import { Variables } from "./variables";
 
 export interface Compensation {
@@ -18,6 +19,8 @@ export interface Compensation {
   serial: number;
   variables: Variables;
   undone?: StepID;
+  /** Only a step within it can be the undone one. */
+  saga?: Saga;
   /** The step that has it as its option `undo`. */
   bound?: Step;
 }
@@ -33,29 +36,18 @@ function openSaga(scope: Branch | undefined): Saga | undefined {
   return scope && (scope instanceof Saga && scope.run.sagas.has(scope) ? scope : openSaga(scope.parent));
 }
 
-// By the arguments of their blocks.
-const namedSagas = new WeakMap<Undo, Saga>();
-
-export function withinSaga<T>(run: RunState, name: Undo, begin: () => T): T {
-  const saga = namedSagas.get(name);
-  if (saga?.run !== run) run.refuse("the option saga takes the argument of a saga's block: ctx.saga(async (saga) => …)");
-  // A branch of `ctx.race` within the saga keeps its step.
-  return openSaga(run.scope()) === saga ? begin() : scopes.run(saga, begin);
-}
-
-/** A limiter or an emitter runs a callback in its caller's async context. So that context cannot choose between sagas. */
-export function checkOnlySaga(run: RunState, stepName: string): void {
+/** The saga that takes a compensation. In no app does the async context choose it. */
+export function sagaFor(run: RunState, called: Branch | undefined, what: string): Saga {
   const saga = openSaga(run.scope());
-  if (!saga || !(saga.hasOverlapped || saga.rivals().length)) return;
-  run.refuse(
-    `${stepName} has the option undo, and sagas run side by side, so name its saga: ` +
-      "ctx.saga(async (saga) => ctx.step(name, body, { saga, undo }))",
-  );
+  if (!saga) run.refuse(`${what} works only within ctx.saga, on the context of its block: give a handler a saga of its own`);
+  if (saga !== openSaga(called)) refuseOuterContext(run, what);
+  return saga;
 }
 
 /** Begins a step that has the option `undo`. */
 export function boundStep(
   run: RunState,
+  called: Branch | undefined,
   name: string,
   body: StepBody,
   given: StepOptions & { schema?: Schema<unknown> },
@@ -63,10 +55,11 @@ export function boundStep(
 ): Step {
   checkStep(run, name, body, given);
   if (typeof undo !== "function") run.refuse("the option undo takes a function, as in { undo: (attempt, result) => … }");
-  const saga = openSaga(run.scope());
-  if (!saga) run.refuse("the option undo works only within ctx.saga: give a handler a saga of its own");
+  // The step is cancelled before it is scheduled, and its saga may have ended.
+  if (called?.isClosed() && run.scope()?.isClosed()) return new Step(run, run.stepId(name), name, body, given);
+  const saga = sagaFor(run, called, `the step ${name} with the option undo`);
   const [undone, id] = [run.stepId(name), run.stepId(`undo ${name}`)];
-  if (run.undos.length === 1) run.undos[0].undone = undone;
+  run.offerKey(undone);
   const choice = run.host.app.onMaxAttempts ?? "pause";
   const step = new Step(run, undone, name, body, { ...given, onMaxAttempts: given.onMaxAttempts ?? choice });
   step.schema = given.schema;
@@ -96,12 +89,14 @@ export function boundStep(
 
 export class Saga extends Scope {
   readonly compensations: Compensation[] = [];
-  /** Whether another saga has run beside it, whose callbacks may still be queued. */
-  hasOverlapped = false;
 
-  /** The open sagas that do not enclose this one. */
-  rivals(): Saga[] {
-    return [...this.run.sagas.keys()].filter((other): other is Saga => other instanceof Saga && !other.contains(this));
+  add(name: string, body: StepBody, options: StepOptions): void {
+    const { run } = this;
+    const id = run.stepId(`undo ${name}`);
+    const saga = run.rules.isStrict ? this : undefined;
+    const compensation: Compensation = { id, name, body, options, saga, serial: run.stepIds.count, variables: new Variables() };
+    this.compensations.push(compensation);
+    run.undos.push(compensation);
   }
 
   async guard<T>(block: (undo: Undo) => Promise<T>): Promise<T> {
@@ -111,21 +106,16 @@ export class Saga extends Scope {
       checkStep(run, name, body, options);
       if (this.isClosed()) return;
       if (!this.contains(run.scope()) || !run.sagas.has(this)) {
-        run.refuse("undo works only within the block of its saga: give a handler or a later branch a saga of its own");
+        run.refuse(
+          "undo works only within the block of its saga: give a handler or a later branch a saga of its own. " +
+            "Behind a limiter, use the block's context: ctx.saga(async (ctx) => … ctx.undo(…))",
+        );
       }
-      const id = run.stepId(`undo ${name}`);
-      const compensation: Compensation = { id, name, body, options, serial: run.stepIds.count, variables: new Variables() };
-      this.compensations.push(compensation);
-      run.undos.push(compensation);
+      this.add(name, body, options);
     };
-    namedSagas.set(undo, this);
-    for (const rival of this.rivals()) {
-      rival.hasOverlapped = true;
-      this.hasOverlapped = true;
-    }
     try {
       const result = await new Promise<T>((resolve, reject) => {
-        run.sagas.set(this, () => reject(new Cancelled("the saga was left behind")));
+        run.sagas.set(this, () => reject(this.cancellation("the saga was left behind")));
         this.enter(() => block(undo)).then(resolve, reject);
       });
       // If an enclosing saga fails later, it undoes this block, too.
@@ -143,6 +133,7 @@ export class Saga extends Scope {
       run.join(start);
       throw error;
     } finally {
+      this.hasEnded = true;
       run.sagas.delete(this);
     }
   }
@@ -163,6 +154,6 @@ export class Saga extends Scope {
       // A repair retries the cause, so that must not be the step which has failed the block.
       throw new Failed(message, { type: "CompensationFailed", cause: [...failures.values()][0] });
     }
-    if (!wasCancelled && this.isCancelledAbove()) throw new Cancelled("it was cancelled during its compensations", { cause });
+    if (!wasCancelled && this.isCancelledAbove()) throw this.cancellation("it was cancelled during its compensations", { cause });
   }
 }

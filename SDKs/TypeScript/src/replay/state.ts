@@ -19,7 +19,7 @@ import type { Seen } from "./seen";
 import { Refusal } from "./unfit";
 
 /** It slows all promises of Node.js 20 down, but only once it is used. */
-export const scopes = new AsyncLocalStorage<Branch>();
+export const scopes = new AsyncLocalStorage<Branch | undefined>();
 
 export abstract class RunState extends Scheduler implements Owner, Pins {
   /** Its keys derive from this: the run that resets and repairs have started from, or what its parent or predecessor has chosen. */
@@ -38,8 +38,10 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   readonly recorded = new Map<number, Operation>();
   /** Each with the function that abandons its block. */
   readonly sagas = new Map<Branch, () => void>();
+  /** The blocks of `ctx.cleanUp` that have not ended. */
+  readonly cleanUps = new Set<Branch>();
   /** The compensations of this moment that no operation has followed yet. */
-  undos: { undone?: StepID }[] = [];
+  undos: { undone?: StepID; saga?: { contains(scope: Branch | undefined): boolean } }[] = [];
   /** Commands that nothing waits for: markers and search attributes. */
   readonly notes: Init<api.Command>[] = [];
   /** The values that schemas have drawn. */
@@ -117,6 +119,11 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   stepId(name: string): StepID {
     const updateId = this.scope()?.updateId;
     return this.stepIds.next(updateId ? `${updateId}/${name}` : name, this.moment);
+  }
+
+  /** Gives the key of a new step to the compensation directly before it. A limiter may begin another saga's step there. */
+  offerKey(id: StepID): void {
+    if (this.undos.length === 1 && (this.undos[0].saga?.contains(this.scope()) ?? true)) this.undos[0].undone = id;
   }
 
   /** Packs values of the function. Code that caught the error would take another path under other limits. */

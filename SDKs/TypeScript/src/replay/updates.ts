@@ -4,6 +4,7 @@ import { Cancelled, intended, UsageError } from "../errors";
 import { ending, failureOf } from "../wire/failures";
 import { decode, encode, type Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
+import type { Branch } from "./operation";
 import { Scope } from "./scopes";
 import { type RunState, scopes } from "./state";
 import { attached } from "./variables";
@@ -30,8 +31,8 @@ export class Updates {
   constructor(private readonly run: RunState) {}
 
   /** A handler sees the stores of the code that has registered it, but has a scope of its own. */
-  register(name: string, handler: Handler, validator?: Handler): void {
-    const call = attached((scope: Scope, args: unknown[]) => scopes.run(scope, handler, ...args));
+  register(name: string, origin: Branch | undefined, handler: Handler, validator?: Handler): void {
+    const call = attached((scope: Scope, args: unknown[]) => scopes.run(Object.assign(scope, { origin }), handler, ...args));
     this.handlers.set(name, { call, validator: validator && attached(validator) });
   }
 
@@ -62,7 +63,7 @@ export class Updates {
   }
 
   private async handle(updateId: string, { name, args }: api.Input): Promise<void> {
-    const scope = Object.assign(new Scope(this.run), { updateId });
+    const scope = Object.assign(new Scope(this.run, undefined), { updateId });
     let outcome: Init<api.Outcome>;
     this.runningCount++;
     try {
@@ -77,6 +78,7 @@ export class Updates {
       const isCancelled = cause instanceof Cancelled;
       outcome = { failure: isCancelled ? ending("Cancelled", "the run was cancelled") : failureOf(cause, this.run.rules) };
     }
+    scope.hasEnded = true;
     this.runningCount--;
     this.outcomes.set(updateId, message(updateId, "Response", { meta: { updateId }, outcome }));
   }

@@ -38,8 +38,8 @@ def refund(receipt: str | None) -> None:
 
 @app.function
 async def buy(ctx: raftoral.Context, order: Order) -> str:
-    async with ctx.saga():
-        receipt = await ctx.options(attempts=5, undo=refund).step(charge, order)
+    async with ctx.saga() as saga:
+        receipt = await saga.options(attempts=5, undo=refund).step(charge, order)
         if not await ctx.receive("approval", bool, timeout=timedelta(days=3), default=False):
             raise raftoral.Failed("not approved")
     return receipt

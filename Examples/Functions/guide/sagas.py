@@ -21,10 +21,10 @@ def refund(receipt: str | None) -> None:
 
 @app.function
 async def checkout(ctx: raftoral.Context, items: list[str], cents: int) -> str:
-    async with ctx.saga():
+    async with ctx.saga() as saga:
         for item in items:
-            await ctx.options(name=f"reserve-{item}", undo=partial(release, item)).step(warehouse.reserve, item)
-        receipt = await ctx.options(undo=refund).step(charge, cents)
+            await saga.options(name=f"reserve-{item}", undo=partial(release, item)).step(warehouse.reserve, item)
+        receipt = await saga.options(undo=refund).step(charge, cents)
         if not await ctx.receive("approval", bool):
             raise raftoral.Failed("not approved")
     return receipt

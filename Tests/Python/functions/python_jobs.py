@@ -107,7 +107,7 @@ async def repeats(ctx, is_bound):
     async def branch(reads_key):
         await (ctx.receive("go") if reads_key else ctx.sleep(0.001))
         options = {"undo": lambda *_: None} if is_bound else {"on_max_attempts": "pause"}
-        return await ctx.options(**options).step(mail, reads_key)
+        return await (undo if is_bound else ctx).options(**options).step(mail, reads_key)
 
     async with ctx.saga() as undo:
         undo(write, "refund")

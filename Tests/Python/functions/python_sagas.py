@@ -50,8 +50,8 @@ async def revert(what, day):
     write(f"undo {what}", day and day.year)
 
 
-def bound(ctx, what, body=act, **options):
-    return ctx.options(name=what, undo=partial(revert, what), backoff=0.001, backoff_max=0.001, **options).step(body, what)
+def bound(saga, what, body=act, **options):
+    return saga.options(name=what, undo=partial(revert, what), backoff=0.001, backoff_max=0.001, **options).step(body, what)
 
 
 @app.function
@@ -59,35 +59,35 @@ async def mixed(ctx):
     def closure(day):
         write("undo hold", day.year)
 
-    async with ctx.saga() as undo:
-        undo.options(name="reserve")(write, "undo reserve")
+    async with ctx.saga() as saga:
+        saga.options(name="reserve")(write, "undo reserve")
         await ctx.options(name="reserve").step(act, "reserve")
-        async with ctx.saga():
-            await ctx.options(name="charge", attempts=1, undo=lambda day: revert("charge", day)).step(act, "charge")
-        await ctx.options(name="hold", undo=closure).step(act, "hold")
-        unsent = asyncio.ensure_future(bound(ctx, "unsent"))
+        async with saga.saga() as inner:
+            await inner.options(name="charge", attempts=1, undo=lambda day: revert("charge", day)).step(act, "charge")
+        await saga.options(name="hold", undo=closure).step(act, "hold")
+        unsent = asyncio.ensure_future(bound(saga, "unsent"))
         await asyncio.sleep(0)
         unsent.cancel()
-        await bound(ctx, "declined")
+        await bound(saga, "declined")
 
 
 @app.function
 async def outlives(ctx):
-    async def inner():
-        async with ctx.saga():
-            await bound(ctx, "charge")
+    async def inner(outer):
+        async with outer.saga() as saga:
+            await bound(saga, "charge")
 
-    async with ctx.saga():
-        async with ctx.saga():
-            branch = asyncio.ensure_future(inner())
+    async with ctx.saga() as saga:
+        async with saga.saga() as middle:
+            branch = asyncio.ensure_future(inner(middle))
         await branch
         raise Failed("sold out")
 
 
 @app.function
 async def hangs(ctx, what, choice):
-    async with ctx.saga():
-        await bound(ctx, what, hang, attempts=1, timeout=1, on_max_attempts=choice)
+    async with ctx.saga() as saga:
+        await bound(saga, what, hang, attempts=1, timeout=1, on_max_attempts=choice)
         raise Failed("sold out")
 
 
@@ -95,17 +95,17 @@ async def hangs(ctx, what, choice):
 async def branches(ctx):
     async def other():
         await ctx.receive("go")
-        await bound(ctx, "declined")
+        await bound(saga, "declined")
 
-    async with ctx.saga():
-        await asyncio.gather(bound(ctx, "charge", hang), other())
+    async with ctx.saga() as saga:
+        await asyncio.gather(bound(saga, "charge", hang), other())
 
 
 @app.function
 async def undoes(ctx, *names):
-    async with ctx.saga():
+    async with ctx.saga() as saga:
         for name in names:
-            await bound(ctx, name, on_max_attempts="fail")
+            await bound(saga, name, on_max_attempts="fail")
         raise Failed("sold out")
 
 
@@ -113,8 +113,8 @@ async def undoes(ctx, *names):
 async def mistaken(ctx, kind):
     if kind == "outside":
         await bound(ctx, "charge")
-    async with ctx.saga():
-        await ctx.options(undo=revert).step(act, "charge")
+    async with ctx.saga() as saga:
+        await saga.options(undo=revert).step(act, "charge")
 
 
 async def main():

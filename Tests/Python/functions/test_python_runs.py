@@ -174,11 +174,11 @@ def test_gathered_steps_and_their_compensations_have_the_variables_of_their_call
 
     @app.function
     async def work(ctx):
-        async with ctx.saga():
+        async with ctx.saga() as saga:
             steps = []
             for name in "ab":
                 tenant.set(name)
-                steps.append(ctx.options(name=name, undo=note).step(note, name))
+                steps.append(saga.options(name=name, undo=note).step(note, name))
             await asyncio.gather(*steps)
             raise raftoral.Failed("sold out")
 

@@ -68,8 +68,8 @@ def test_each_path_keeps_a_python_value(address, strict):
         orders = [order, await ctx.step(load), await ctx.receive("order", Order), await ctx.receive("order", Order)]
         await ctx.step(note, orders)
         try:
-            async with ctx.saga():
-                stepped = await ctx.options(undo=note).step(echo, answer)
+            async with ctx.saga() as saga:
+                stepped = await saga.options(undo=note).step(echo, answer)
                 await ctx.step(refuse)
         except raftoral.StepFailed as error:
             await ctx.step(note, error.details)

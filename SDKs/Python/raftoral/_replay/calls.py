@@ -13,7 +13,7 @@ from .loop import Future, current_task
 from .operations import Activity, Child, Step, StepOptions, now
 from .options import CallOptions, checked, step_id, step_name
 from .run import Run
-from .saga import open_saga
+from .saga import SagaState
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -24,9 +24,14 @@ class Calls:
     """Begins steps and activities with the same options."""
 
     def __init__(
-        self, run: Run, options: StepOptions = _DEFAULTS, name: str | None = None, undo: Callable[[Any], object] | None = None
+        self,
+        run: Run,
+        options: StepOptions = _DEFAULTS,
+        name: str | None = None,
+        undo: Callable[[Any], object] | None = None,
+        saga: SagaState | None = None,
     ) -> None:
-        self._run, self._options, self._name, self._undo = run, options, name, undo
+        self._run, self._options, self._name, self._undo, self._saga = run, options, name, undo, saga
 
     def options(self, **options: Unpack[CallOptions]) -> "Calls":
         """Options stand apart from arguments: `ctx.options(attempts=5).step(charge, order)`."""
@@ -46,7 +51,12 @@ class Calls:
             return self._never()
         self._run.check_access()
         # Another task may await the step, so it takes its compensation and its variables now.
-        return self._step(body, args, kwargs, current_task(self._run).take_undo(), contextvars.copy_context())
+        task = current_task(self._run)
+        if task.undos and (self._saga or self._run.generator_sagas):
+            owners = self._saga.lineage() if self._saga else task.current_scopes()
+            if task.undos[0].saga not in owners:
+                task.drop_undos()
+        return self._step(body, args, kwargs, task.take_undo(), contextvars.copy_context())
 
     async def _never(self) -> None:
         """Stops code that has survived its eviction by catching everything. After an error it would try again forever."""
@@ -58,6 +68,7 @@ class Calls:
         run = self._run
         run.check_access()
         name, hint = self._name or step_name(run, body), run.convert(run.rules.result_hint, body, args, kwargs)
+        saga = self._saga.admit(name) if self._saga else None
         operation_id, has_key = step_id(run, name, self._name is not None)
         step = Step(run, operation_id, name)
         step.call, step.options, step.has_key = (body, args, kwargs), self._options, has_key
@@ -65,14 +76,17 @@ class Calls:
         step.variables = variables
         step.is_clock = body is now
         if self._undo is not None:
-            if not (saga := open_saga(run)):
-                run.refuse("the option undo works only within `async with ctx.saga()`: give a handler a saga of its own")
+            if not saga:
+                run.refuse(
+                    "the option undo works only within `async with ctx.saga() as saga`, and on that saga: "
+                    "write saga.options(undo=...).step(...)"
+                )
             saga.bind(step, self._undo, self._name is not None)
         if compensation:
             compensation.undone = step
         if run.host.observer:
             run.host.observer(run, operation_id, (args, kwargs))
-        return results.read(run, operation_id, await step, hint)
+        return results.read(run, operation_id, await (saga.perform(step) if saga else step), hint)
 
     async def activity(self, name: str, /, *args: object) -> Any:
         """Runs an activity of a Temporal worker. It needs the option `queue`, and returns JSON's types."""
@@ -84,9 +98,10 @@ class Calls:
             run.refuse(f"Temporal's workers have their own queue: write ctx.options(queue=...).activity('{name}', ...)")
         packed = run.stored(run.rules.pack_all, args, what=f"the input of {name}")
         current_task(run).drop_undos()
+        saga = self._saga.admit(name) if self._saga else None
         activity = Activity(run, step_id(run, self._name or name, True)[0], name)
         activity.options, activity.input = self._options, packed
-        return run.convert(run.rules.unpack, await activity, Any, f"the result of {name}")
+        return run.convert(run.rules.unpack, await (saga.perform(activity) if saga else activity), Any, f"the result of {name}")
 
 
 def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: dict[str, Any], is_awaited: bool) -> Child:

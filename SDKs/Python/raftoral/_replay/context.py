@@ -17,12 +17,13 @@ from .._wire import values
 from .._wire.messages import Duration, command, seconds
 from .._wire.rules import digest
 from . import results
+from .blocks import Saga
 from .calls import Calls, begin_child
 from .definitions import TypedDefinition
 from .internals import calling_line, running_loop
 from .operations import now
 from .run import ContinueAsNew, Run
-from .saga import Saga
+from .saga import SagaState
 from .signals import NOTHING
 from .state import Operation
 
@@ -152,12 +153,13 @@ class Context(Calls):
         await (child := begin_child(self._run, function, args, kwargs, False))
         return child.workflow_id
 
-    def saga(self) -> Saga:
-        """`async with ctx.saga() as undo` runs the compensations in reverse order if its block fails or is cancelled.
+    def saga(self, *, detached: bool = False) -> Saga:
+        """`async with ctx.saga() as saga` runs the compensations in reverse order if its block fails or is cancelled.
 
-        Within it, `ctx.options(undo=refund).step(charge, order)` binds `refund(result)` to its step.
+        `saga.options(undo=refund).step(charge, order)` binds `refund(result)` to its step. Within another saga, write
+        `saga.saga()` for a part of it, or pass `detached` for one that it must not undo.
         """
-        return Saga(self._run)
+        return Saga(SagaState(self._run, is_detached=detached))
 
     def patched(self, name: str) -> bool:
         """False for runs that passed this point before the change of this name. A run always gets the same answer."""

@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import inspect
 import operator
 import os
 import sys
@@ -136,3 +137,16 @@ def calling_line() -> str:
             return line_of(frame)
         frame = frame.f_back
     return ""
+
+
+def generator_of_block(frame: FrameType) -> FrameType | None:
+    """For a caller of `__aenter__`: the async generator that has the block, unless that serves as a context manager."""
+    while frame.f_back and ("__aenter__" in (frame.f_code.co_name, frame.f_back.f_code.co_name) or _module(frame) == "contextlib"):
+        frame = frame.f_back
+    return frame if frame.f_code.co_flags & inspect.CO_ASYNC_GENERATOR else None
+
+
+def awaits_task(callback: object) -> bool:
+    """Whether this callback of a task stands for an `await`, or for a function such as `gather`."""
+    callback = getattr(callback, "func", callback)
+    return isinstance(getattr(callback, "__self__", None), asyncio.Task) or getattr(callback, "__module__", "") == "asyncio.tasks"

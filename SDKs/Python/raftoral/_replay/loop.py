@@ -8,6 +8,7 @@ import itertools
 import threading
 import zlib
 from collections.abc import Callable
+from types import FrameType
 from typing import Any, NoReturn
 
 from .._errors import UsageError
@@ -47,13 +48,17 @@ class Task(asyncio.Task[Any]):
     """It hashes by its order of creation, so the sets of `asyncio.wait` have the same order in every replay."""
 
     is_unwanted = False
+    # It has worked for a saga within which it does not run.
+    is_shared = False
+    # The scopes that are around all code that has awaited it.
+    waiter_scopes: set[object] | None = None
 
     def __init__(self, coroutine: Any, loop: "RunLoop", **options: Any) -> None:
         parent: Any = asyncio.current_task(loop) if loop.tasks else None
         self.serial, self.born = next(loop.serials), loop.moment
         self.code = getattr(coroutine, "cr_code", None)
         self.parent: Task | None = parent
-        self.scopes = scopes.get() if parent else ()
+        self.scopes: tuple[object, ...] = parent.current_scopes() if parent else ()
         # Whether what it does may depend on which of several results came first. `StepIDs` needs that.
         self.has_raced: bool = bool(parent and parent.has_raced)
         self.reads_queue: bool = bool(parent and parent.reads_queue)
@@ -62,6 +67,19 @@ class Task(asyncio.Task[Any]):
         if parent:
             parent.drop_undos()
         super().__init__(coroutine, loop=loop, **options)
+
+    def current_scopes(self) -> tuple[object, ...]:
+        """Those around the code that it is running. The frame of a suspended generator has no caller."""
+        loop: Any = self.get_loop()
+        if not loop.generator_sagas:
+            return scopes.get()
+        return *scopes.get(), *(saga for saga, frame in loop.generator_sagas.items() if frame.f_back or saga in self.scopes)
+
+    def add_done_callback(self, callback: Callable[[Any], object], /, *, context: contextvars.Context | None = None) -> None:
+        if self.scopes and internals.awaits_task(callback) and isinstance(waiter := asyncio.current_task(self.get_loop()), Task):
+            around = set(waiter.current_scopes())
+            self.waiter_scopes = around if self.waiter_scopes is None else around & self.waiter_scopes
+        super().add_done_callback(callback, context=contextvars.copy_context() if context is None else context)
 
     def take_undo(self) -> Any:
         if not self.undos:
@@ -127,8 +145,8 @@ class _FixedLoop(_Base):  # type: ignore[misc]
 class RunLoop(_FixedLoop):
     # A run has more attributes than the 30 that Python keeps without a dictionary.
     __slots__ = (
-        "cancel_scopes", "deferred", "feeder", "is_abandoned", "is_evicted", "is_read_only", "mistake", "moment", "outer",
-        "progress", "ready", "serials", "task_counts", "tasks",
+        "cancel_scopes", "deferred", "feeder", "generator_sagas", "is_abandoned", "is_evicted", "is_read_only", "mistake",
+        "moment", "outer", "progress", "ready", "serials", "task_counts", "tasks",
     )  # fmt: skip
 
     def __init__(self, workflow_id: str) -> None:
@@ -148,6 +166,8 @@ class RunLoop(_FixedLoop):
         # Those whose cancellation has to wait.
         self.deferred: dict[Task, None] = {}
         self.task_counts: dict[object, int] = {}
+        # A generator shares its context variables with its consumer, so a strict run keeps its sagas out of `scopes`.
+        self.generator_sagas: dict[object, FrameType] = {}
         # Counts the events that have woken the code.
         self.moment = 0
         self.is_evicted = self.is_read_only = False

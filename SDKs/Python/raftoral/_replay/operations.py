@@ -146,6 +146,7 @@ class Compensation:
     call: Call
     options: StepOptions
     serial: int
+    saga: object
     undone: Step | None = None
     # It is the option `undo` of that step, and gets its result.
     is_bound: bool = False

@@ -1,23 +1,29 @@
 """Compensations that run when a block fails or is cancelled."""
 
 import asyncio
-from collections.abc import Callable
-from typing import Any, ParamSpec, Unpack
+from collections.abc import Callable, Iterator
+from types import FrameType
+from typing import Any
 
-from .._errors import Failed, business_failure
+from .._errors import Failed, StepFailed, business_failure
+from .._wire.failures import ending, error_of
 from .._wire.stored.annotations import signature
+from .branches import own_branches
 from .internals import running_loop
-from .loop import current_task, scopes
-from .operations import Compensation, Step, StepOptions
-from .options import CallOptions, checked, step_id, step_name
+from .loop import Task, current_task, scopes
+from .operations import Activity, Call, Compensation, Step, StepOptions
+from .options import step_id, step_name
 from .run import Run
 
-P = ParamSpec("P")
+_NESTING_REMEDY = (
+    "ctx.saga() is called within another saga. If a failure of that one must undo it, begin it with saga.saga(). "
+    "If not, write ctx.saga(detached=True)"
+)
 
 
-def open_saga(run: Run) -> "Saga | None":
-    """The innermost one around the calling code that has not ended."""
-    return next((scope for scope in reversed(scopes.get()) if isinstance(scope, Saga) and scope in run.sagas), None)
+def _stopped(name: str) -> BaseException:
+    """For a task that the saga does not cancel. A `CancelledError` would end its service to others."""
+    return error_of(StepFailed, name, ending("Cancelled", "its saga has failed"))
 
 
 def _takes_result(body: Callable[..., object]) -> bool:
@@ -33,44 +39,84 @@ def _takes_result(body: Callable[..., object]) -> bool:
     return True
 
 
-class Undo:
-    """Registers a compensation: `undo(refund, order)`. Call it before the step, because a failed step may have acted."""
+class SagaState:
+    task: Task
+    # It has begun by a plain `ctx.saga()` within an open saga.
+    is_nesting_unclear = False
+    # The saga around a `ctx.saga()` of a run that is not strict. It gets no bound compensation.
+    presumed_parent: "SagaState | None" = None
+    # It exists once the block has failed, and is done after the compensations.
+    undoing: asyncio.Future[None] | None = None
 
-    def __init__(self, saga: "Saga", options: StepOptions, name: str | None = None) -> None:
-        self._saga, self._options, self._name = saga, options, name
-
-    def options(self, **options: Unpack[CallOptions]) -> "Undo":
-        if "undo" in options:
-            self._saga.run.refuse("a compensation is never undone: remove its option undo")
-        return Undo(self._saga, checked(self._options, options), options.get("name", self._name))
-
-    def __call__(self, body: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> None:
-        run = self._saga.run
-        run.check_access()
-        if self._saga not in scopes.get() or self._saga not in run.sagas:
-            run.refuse("undo works only within the block of its saga: give a handler or a later task a saga of its own")
-        name = self._name or step_name(run, body)
-        compensation = Compensation(
-            name, *step_id(run, f"undo {name}", self._name is not None), (body, args, kwargs), self._options, next(run.serials)
-        )
-        self._saga.compensations.append(compensation)
-        current_task(run).undos.append(compensation)
-
-
-class Saga:
-    def __init__(self, run: Run) -> None:
-        self.run = run
+    def __init__(self, run: Run, parent: "SagaState | None" = None, is_detached: bool = False) -> None:
+        self.run, self.parent, self.is_detached = run, parent, is_detached
         self.compensations: list[Compensation] = []
+        # The open steps and activities that were called on it or on a saga within it, with their callers.
+        self.work: dict[Activity, Task] = {}
         # The arguments of a cancellation that waits for the compensations.
         self.cancellation: tuple[object, ...] | None = None
+
+    def lineage(self) -> Iterator["SagaState"]:
+        saga: SagaState | None = self
+        while saga:
+            yield saga
+            saga = saga.parent
+
+    def heir(self) -> "SagaState | None":
+        """Itself, or after its end the nearest open saga that encloses it."""
+        return next((saga for saga in self.lineage() if saga in self.run.sagas), None)
+
+    def excludes(self, task: Task) -> bool:
+        """After a failure, only the branches for which the saga waits may still clean up."""
+        return any(saga.undoing and (saga.undoing.done() or saga not in task.scopes) for saga in self.lineage())
+
+    def admit(self, name: str) -> "SagaState":
+        """The saga that answers for new work."""
+        task, heir = current_task(self.run), self.heir()
+        if self.excludes(task):
+            if task is not self.task or heir is self:
+                raise _stopped(name)
+        elif heir:
+            task.is_shared |= heir not in task.current_scopes()
+            return heir
+        self.run.refuse(f"{name} is called on a saga that has ended: await it within the block, or call it on ctx")
+
+    async def perform(self, work: Activity) -> Any:
+        task = current_task(self.run)
+        for saga in self.lineage():
+            saga.work[work] = task
+        try:
+            return await work
+        except asyncio.CancelledError:
+            if self.excludes(task) and not task.cancelling():
+                raise _stopped(work.id) from None
+            raise
+        finally:
+            for saga in self.lineage():
+                del saga.work[work]
+
+    def register(self, call: Call, options: StepOptions, chosen_name: str | None) -> None:
+        run, task = self.run, current_task(self.run)
+        if self not in task.current_scopes() or self not in run.sagas:
+            run.refuse(
+                "undo works only within the block of its saga: in a handler or another task, write saga.options(undo=...).step(...)"
+            )
+        name = chosen_name or step_name(run, call[0])
+        if self.parent:
+            self.admit(name)
+        compensation = Compensation(name, *step_id(run, f"undo {name}", chosen_name is not None), call, options, next(run.serials), self)
+        self.compensations.append(compensation)
+        task.undos.append(compensation)
 
     def bind(self, step: Step, body: Callable[[Any], object], is_name_chosen: bool) -> None:
         """Registers the option `undo` of a step. A single attempt or a fallback of the step does not suit its compensation."""
         run, name = self.run, f"undo {step.name}"
+        if any(saga.is_nesting_unclear for saga in self.lineage()):
+            run.refuse(_NESTING_REMEDY)
         choice = run.function._app._on_max_attempts or "pause"
         options = step.options._replace(attempts=StepOptions().attempts, on_max_attempts=choice)
         step.options, step.is_bound = step.options._replace(on_max_attempts=step.options.on_max_attempts or choice), True
-        compensation = Compensation(name, *step_id(run, name, is_name_chosen), (body, (), {}), options, next(run.serials))
+        compensation = Compensation(name, *step_id(run, name, is_name_chosen), (body, (), {}), options, next(run.serials), self)
         compensation.undone, compensation.is_bound = step, True
         compensation.variables = step.variables
         if not _takes_result(body):
@@ -80,26 +126,37 @@ class Saga:
             )
         self.compensations.append(compensation)
 
-    async def __aenter__(self) -> Undo:
-        self.run.check_access()
-        self.outer = scopes.get()
-        scopes.set((*self.outer, self))
-        self.run.sagas[self] = current_task(self.run)
-        return Undo(self, StepOptions())
+    def begin(self, generator: FrameType | None) -> None:
+        run = self.run
+        run.check_access()
+        self.task, self.outer, self.undoing = current_task(run), scopes.get(), None
+        if self.parent:
+            self.parent.admit("saga()")
+        elif not self.is_detached:
+            self.is_nesting_unclear = any(scope in run.sagas for scope in self.task.current_scopes())
+            if self.is_nesting_unclear and run.rules.is_strict:
+                run.refuse(_NESTING_REMEDY)
+            if self.outer and isinstance(self.outer[-1], SagaState):
+                self.presumed_parent = self.outer[-1]
+        if generator:
+            run.generator_sagas[self] = generator
+        else:
+            scopes.set((*self.outer, self))
+        run.sagas[self] = self.task
 
-    async def __aexit__(self, _: object, error: BaseException | None, __: object) -> None:
+    async def end(self, error: BaseException | None) -> None:
         if self.run.is_evicted or isinstance(error, GeneratorExit) and running_loop() is not self.run:
             return
-        scopes.set(self.outer)
+        scopes.set(tuple(scope for scope in scopes.get() if scope is not self) if self.run.rules.is_strict else self.outer)
         current_task(self.run).undos = [one for one in current_task(self.run).undos if one not in self.compensations]
         try:
             if error is None:
+                if self.excludes(current_task(self.run)):
+                    await self.compensate(stopped := _stopped("saga()"))
+                    raise stopped
                 # If an enclosing saga fails later, it undoes this block, too.
-                if self.outer and isinstance(enclosing := self.outer[-1], Saga):
+                if enclosing := self.parent.heir() if self.parent else self.presumed_parent:
                     enclosing.compensations += self.compensations
-                    # This block may be in a task that has outlived the enclosing one.
-                    if enclosing not in self.run.sagas and (further := open_saga(self.run)):
-                        further.compensations += [one for one in self.compensations if one.is_bound]
             elif isinstance(error, asyncio.CancelledError) or business_failure(error):
                 await self.compensate(error)
             elif self.compensations and isinstance(error, GeneratorExit):
@@ -110,14 +167,34 @@ class Saga:
                 self.run.mistake = self.run.mistake or error
         finally:
             del self.run.sagas[self]
+            self.run.generator_sagas.pop(self, None)
+            if self.undoing:
+                self.undoing.set_result(None)
 
-    async def compensate(self, error: BaseException) -> None:
-        # `gather` leaves the other branches running, and none of them may act after its compensation.
-        while branches := [task for task in self.run.tasks if self in task.scopes and not task.done()]:
+    async def stop(self) -> None:
+        """`gather` leaves the other branches running, and nothing may act after its compensation."""
+        for work, task in self.work.items():
+            if self not in task.scopes:
+                work.cancel()
+        while branches := own_branches(self.run, self):
             for task in branches:
                 if not task.is_unwanted:
                     task.cancel()
             await self.outlast(branches)
+        await self.outlast(list(self.work))
+        # An inner saga in another task or in a generator may never continue.
+        for inner in reversed(list(self.run.sagas)):
+            if isinstance(inner, SagaState) and inner is not self and self in inner.lineage():
+                if inner.undoing:
+                    await self.outlast([inner.undoing])
+                elif inner in self.run.sagas:
+                    self.compensations += inner.compensations
+                    inner.compensations = []
+
+    async def compensate(self, error: BaseException) -> None:
+        # It takes no serial, because those order the sets of tasks in recorded runs.
+        self.undoing = asyncio.Future()
+        await self.stop()
         failures = []
         for compensation in sorted(self.compensations, key=lambda one: -one.serial):
             if compensation.is_bound and (undone := compensation.undone):

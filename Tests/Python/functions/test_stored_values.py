@@ -272,3 +272,17 @@ def test_notes_and_pins_pass_a_codec_that_drops_metadata(label):
 
 def test_the_tests_of_values_for_node_pass():
     subprocess.run([*node_command(), REPOSITORY / "Tests/TypeScript/values.test.js"], timeout=PATIENCE, check=True)
+
+
+def test_the_advice_for_a_subclass_names_a_hint_only_if_that_can_be_read():
+    class Moment(datetime):
+        pass
+
+    class Name(str):
+        pass
+
+    with pytest.raises(Unstorable, match="Convert it to a plain datetime"):
+        STRICT.pack([Moment(2001, 2, 3)], list[datetime], "a value")
+    with pytest.raises(Unstorable, match="Name its exact class"):
+        STRICT.pack(Name("ada"), str, "a value")
+    assert type(STRICT.unpack(STRICT.pack(Name("ada"), Name, "a value"), Name, "a value")) is Name

@@ -1,5 +1,6 @@
 """Finds what a value loses between its writer and its reader."""
 
+import contextlib
 import functools
 import itertools
 from collections import defaultdict, deque
@@ -10,6 +11,7 @@ from enum import Enum
 from typing import Any
 from uuid import UUID
 
+from .hints import hint_of
 from .records import MISSING, Record, generic_origin, lineage, record_of
 from .shapes import ATOMS, NotStored, Problem, is_plain, unboxed
 
@@ -38,6 +40,16 @@ def _zone(value: datetime | time) -> object:
     return value.tzinfo if value.tzinfo and value.tzinfo.utcoffset(None) is None else value.utcoffset()
 
 
+def _other_type(cls: type, other: type) -> Problem:
+    problem = Problem(f"is of the type {cls.__name__}, and comes back as {other.__name__}")
+    # Only the advice depends on it, so a class with a broken schema must not fail the write.
+    with contextlib.suppress(Exception):
+        if hint_of(cls).is_readable:
+            return problem
+    problem.remedy = f"Convert it to a plain {other.__name__} first, because no type hint can restore a {cls.__name__}"
+    return problem
+
+
 def compare(value: Any, read: Any, converted: Container[object], is_strict: bool) -> None:
     """Raises the first loss. `converted` is the reader's: what the hint has asked for is no loss."""
     cls, other = type(value), type(read)
@@ -54,7 +66,7 @@ def compare(value: Any, read: Any, converted: Container[object], is_strict: bool
             return
         # Only a hint gives a strict reader another container.
         if not (is_strict and cls in _COLLECTIONS and other in _COLLECTIONS):
-            raise Problem(f"is of the type {cls.__name__}, and comes back as {other.__name__}")
+            raise _other_type(cls, other)
     for key, part, read_part in _parts(value, read, converted):
         if ((kind := type(part)) in ATOMS or kind in _SIMPLE and kind is type(read_part)) and part == read_part:
             continue

@@ -28,8 +28,9 @@ class Attempt:
     def _key(self, step: Step) -> str:
         if not step.has_key:
             self._lack_key(
-                f"{step.id} has no safe key, because its number depends on which of several results came first: "
-                f"name each such step, as in {'undo' if step.compensation else 'ctx'}.options(name=f'{step.name}-{{item.id}}')"
+                f"{step.id} has no safe key, because its number may depend on which of several results came first: "
+                f"name each such step, even if only one branch takes it, "
+                f"as in {'undo' if step.compensation else 'ctx'}.options(name=f'{step.name}-{{item.id}}')"
             )
         return step.run.key(step.id)
 

@@ -225,3 +225,24 @@ test("a race that begins with its steps keeps its winner when a deploy wraps one
   for (const step of run.openSteps()) run.complete(step, step.activityId);
   for (const body of [plain, wrapped]) equal(await deployed(run, body), { answer: ["a#1"] });
 });
+
+test("between the stages of a patch, a strict run keeps its value or stalls", async () => {
+  const prices = {
+    old: () => 100,
+    patched: (ctx) => (ctx.patched("tax") ? 120 : 100),
+    deprecated: (ctx) => ctx.deprecatePatch("tax") ?? 120,
+    removed: () => 120,
+  };
+  const stalls = ["patched old", "patched removed", "old deprecated", "removed deprecated"];
+  for (const strict of [true, false]) {
+    for (const stages of [...stalls, "old patched", "patched deprecated", "deprecated patched", "deprecated removed"]) {
+      const [run, [first, second]] = [new OneRun(), stages.split(" ")];
+      const deploy = (stage) => deployed(run, (ctx, seen) => seen.push(prices[stage](ctx)) && ctx.receive("go"), { strict });
+      const [before, after] = [await deploy(first), await deploy(second)];
+      if (!stalls.includes(stages)) equal(after, before);
+      else if (strict) match(String(after.stall), /patch 'tax'/);
+      else equal(after.stall, undefined);
+      equal(await deploy(first), before);
+    }
+  }
+});

@@ -17,6 +17,11 @@ async def order(ctx: raftoral.Context, cents: int) -> str:
     return receipt
 
 
+async def mail_receipt(ctx: raftoral.Context, receipt: str) -> None:
+    ctx.deprecate_patch("mail-receipt")
+    await ctx.step(send_mail, receipt)
+
+
 def check_replay() -> None:
     count = raftoral.testing.replay(app, "runs.jsonl")
     print(f"{count} runs replay")

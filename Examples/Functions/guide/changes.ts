@@ -1,6 +1,6 @@
 // The examples of docs/functions/changing-code.md.
 
-import { App } from "raftoral";
+import { App, type Context } from "raftoral";
 import { replay } from "raftoral/testing";
 import { bank, sendMail } from "./services";
 
@@ -12,6 +12,11 @@ export const order = app.function("order", async (ctx, cents: number) => {
   await ctx.receive("packed", { timeout: "1h" });
   return receipt;
 });
+
+export async function mailReceipt(ctx: Context, receipt: string): Promise<void> {
+  ctx.deprecatePatch("mail-receipt");
+  await ctx.step("mail", () => sendMail(receipt));
+}
 
 export async function checkReplay(): Promise<void> {
   const count = await replay(app, "runs.jsonl");

@@ -96,6 +96,8 @@ export interface Context {
   uuid(): string;
   /** False for runs that passed this point before the change of this name. */
   patched(name: string): boolean;
+  /** Replaces `patched` once only the new branch remains. A strict run that has taken the old one stalls. */
+  deprecatePatch(name: string): void;
   /** Sets search attributes. `null` removes one. */
   setAttributes(attributes: Record<string, string | number | boolean | Date | string[] | null>): void;
   /** `return ctx.continueAsNew(…)` begins the function again with an empty history. Unread signals pass to the new run. */

@@ -206,6 +206,16 @@ async def test_only_new_orders_take_the_patch_of_a_new_build(capsys: pytest.Capt
     changes.check_replay()
     assert capsys.readouterr().out == "2 runs replay\n"
 
+    later = raftoral.App("orders", strict=True)
+
+    @later.function(name="order")
+    async def deprecated(ctx: raftoral.Context, cents: int) -> None:
+        await changes.mail_receipt(ctx, await ctx.step(steps.charge, cents))
+        await ctx.receive("packed", timeout=3600)
+
+    command("export --out new.jsonl --query", "WorkflowId = 'new'")
+    assert raftoral.testing.replay(later, "new.jsonl") == 1
+
 
 async def check_limit() -> None:
     gate = threading.Event()

@@ -163,16 +163,13 @@ class Context(Calls):
 
     def patched(self, name: str) -> bool:
         """False for runs that passed this point before the change of this name. A run always gets the same answer."""
-        run = self._run
-        run.check_access()
-        if name not in run.patches:
-            run.patches[name] = not run.is_replaying
-            if run.patches[name]:
-                # Tools know this form from Temporal's SDKs.
-                run.notes.append(
-                    command("record_marker", marker_name="core_patch", details={"patch-data": values.pack({"id": name})})
-                )
-        return run.patches[name]
+        self._run.check_access()
+        return self._run.patches.ask(self._run, name)
+
+    def deprecate_patch(self, name: str) -> None:
+        """Replaces `patched` once only the new branch remains. A strict run that has taken the old one stalls."""
+        self._run.check_access()
+        self._run.patches.deprecate(self._run, name)
 
     def set_attributes(self, **attributes: str | float | bool | datetime | list[str] | None) -> None:
         """Sets search attributes, by which lists find the run. None removes one."""

@@ -130,7 +130,7 @@ def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -
         attributes = event.marker_recorded_event_attributes
         name, details = attributes.marker_name, attributes.details
         if "patch-data" in details:
-            run.patches[values.unpack(details["patch-data"])["id"]] = True
+            run.patches.learn(values.unpack(details["patch-data"]), event.event_id)
         elif name == _SEEN_MARKER:
             seen = values.unpack(details["seen"])
             run.draws.learn(seen, event.event_id)
@@ -199,5 +199,6 @@ class _Audit:
             self.check_surplus()
             for timer, span in self.timers.items():
                 run.doubt(timer.name, changed(timer.event_id, f"{timer.id} of {span:g} s", f"asks for {timer.seconds:g} s"))
+        run.patches.check(run)
         run.draws.check(run)
         run.signals.check(run)

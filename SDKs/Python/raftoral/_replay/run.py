@@ -23,6 +23,7 @@ from .generators import Generators
 from .ids import StepIDs
 from .loop import IO_REMEDY, Task
 from .operations import Timer
+from .patches import Patches
 from .signals import Signal, Signals
 from .state import RunState
 from .updates import Updates
@@ -62,7 +63,7 @@ class Run(RunState):
         self.signals = Signals()
         self.draws = Draws()
         self.queries: dict[str, tuple[Callable[..., Any], contextvars.Context]] = {}
-        self.patches: dict[str, bool] = {}
+        self.patches = Patches()
         # Those whose block or compensations have not ended, with their tasks.
         self.sagas: dict[object, Task] = {}
         # The search attributes that the next run inherits.

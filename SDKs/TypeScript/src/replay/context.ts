@@ -6,10 +6,9 @@ import type { Context, Racer, Signal, StepBody, Undo } from "../types";
 import { milliseconds } from "../wire/durations";
 import { CommandType, ParentClosePolicy } from "../wire/schema";
 import { checkNames } from "../wire/settings";
-import { pack, put, sizeOf } from "../wire/values";
+import { put, sizeOf } from "../wire/values";
 import type { Startable } from "./host";
 import { digest, uuid5 } from "./ids";
-import { marker, PATCH_MARKER } from "./markers";
 import { type Branch, Operation } from "./operation";
 import { Activity, Child, checkOptions, checkStep, Step, Wait } from "./operations";
 import { checkTakesContext, innermost, ownerOf } from "./ownership";
@@ -48,6 +47,7 @@ const WAITS: Record<Call, boolean> = {
   random: false,
   uuid: false,
   patched: false,
+  deprecatePatch: false,
   setAttributes: false,
   continueAsNew: false,
 };
@@ -267,11 +267,11 @@ export class RunContext implements Context {
   }
 
   patched(name: string): boolean {
-    const run = this.#run;
-    const isNew = run.patches.get(name) ?? !run.isReplaying;
-    if (isNew && !run.patches.has(name)) run.notes.push(marker(PATCH_MARKER, { "patch-data": pack({ id: name }) }));
-    run.patches.set(name, isNew);
-    return isNew;
+    return this.#run.patches.ask({ id: name });
+  }
+
+  deprecatePatch(name: string): void {
+    this.#run.patches.deprecate(name);
   }
 
   setAttributes(attributes: Record<string, unknown>): void {

@@ -7,6 +7,7 @@ import { encodingOf, take, unpack } from "../wire/values";
 import { apply } from "./events";
 import { rulesOf } from "./formats";
 import { PATCH_MARKER, SEEN_MARKER, UNFIT_MARKER, WAIT_MARKER } from "./markers";
+import type { PatchRecord } from "./patches";
 import type { Run } from "./run";
 import { Seen, type SeenRecord } from "./seen";
 import { WAKE_SIGNAL } from "./signals";
@@ -20,7 +21,7 @@ const RIVALS = [EventType.TIMER_FIRED, EventType.WORKFLOW_EXECUTION_SIGNALED];
 
 function readMarker(run: Run, { eventId, userMetadata: { summary }, markerRecordedEventAttributes }: HistoryEvent): void {
   const { markerName, details } = markerRecordedEventAttributes;
-  if (markerName === PATCH_MARKER) run.patches.set((unpack(details["patch-data"]) as { id: string }).id, true);
+  if (markerName === PATCH_MARKER) run.patches.load(unpack(details["patch-data"]) as PatchRecord, eventId);
   if (markerName === SEEN_MARKER) run.seen?.load(unpack(details.seen) as SeenRecord, eventId);
   if (markerName === UNFIT_MARKER) run.signals.unfit.add(Number(unpack(details.signal)));
   if (markerName === PIN_MARKER) run.keepPin(String(unpack(details.key)), details.value.payloads[0]);

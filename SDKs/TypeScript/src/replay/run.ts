@@ -12,6 +12,7 @@ import { pack, put, take } from "../wire/values";
 import { digest, uuid5 } from "./ids";
 import { brief, marker, SEEN_MARKER, summarized, WAIT_MARKER } from "./markers";
 import { Wait } from "./operations";
+import { Patches } from "./patches";
 import { IO_REMEDY } from "./scheduler";
 import { Signals } from "./signals";
 import { RunState } from "./state";
@@ -24,7 +25,7 @@ const LISTED_COUNT_MAX = 100;
 export class Run extends RunState {
   readonly signals = new Signals(this);
   readonly queries = new Map<string, (...args: never[]) => unknown>();
-  readonly patches = new Map<string, boolean>();
+  readonly patches = new Patches(this);
   /** The search attributes that the next run inherits. */
   readonly attributes: Record<string, api.Payload> = {};
   updates?: Updates;

@@ -86,6 +86,7 @@ export class Verdict {
   /** Throws unless the code fits. */
   conclude(): void {
     if (!this.isClosed) this.endTask();
+    this.run.patches.check();
     for (const difference of this.seen.differences().sort((one, other) => one.eventId - other.eventId)) this.judge(difference);
   }
 

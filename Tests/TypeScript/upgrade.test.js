@@ -19,7 +19,7 @@ async function served(t, body, { strict = false, namespace, app = new App(random
   });
   const { close } = await app.serve(undefined, { logger, namespace, cache: 0, grace: 0 });
   t.after(close);
-  return { app, fn, outcome: (run) => Promise.race([stall, run.result()]) };
+  return { app, fn, close, outcome: (run) => Promise.race([stall, run.result()]) };
 }
 
 /** Reads a value with a fallback. Returns the outcome, and a function that replays the run with another schema. */
@@ -104,4 +104,20 @@ test("a client refuses what a run of format 1 would misread", async (t) => {
   await older.signal("value", Uint8Array.of(7));
   await newer.signal("value", 2n ** 64n);
   equal([await older.result(), await newer.result()], ["7", "18446744073709551616"]);
+});
+
+test("a run of format 1 reads the bigint that a newer run sends or returns", async (t) => {
+  const body = async (ctx, parent) => {
+    if (parent) return ctx.send(parent, "value", 2n ** 64n).then(() => 7n);
+    ctx.onUpdate("begun", () => {});
+    await ctx.receive("go");
+    return [await ctx.child(fn, ctx.id), await ctx.receive("value")].map((value) => `${typeof value} ${value}`);
+  };
+  const released = await served(t, body, { app: new (require(process.env.RELEASED).App)(randomUUID()) });
+  const older = await released.fn.start();
+  await older.update("begun");
+  await released.close();
+  const { fn, outcome } = await served(t, body, { app: new App(released.app.queue) });
+  await fn.handle(older.id).signal("go");
+  equal(await outcome(fn.handle(older.id)), ["bigint 7", "bigint 18446744073709551616"]);
 });

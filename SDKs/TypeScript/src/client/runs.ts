@@ -1,8 +1,8 @@
 // Finds runs, and follows them through continue-as-new, resets and repairs.
 
 import { UsageError } from "../errors";
-import { type Form, pathText } from "../wire/json";
-import { FORMAT_2, notesOf } from "../wire/rules";
+import { pathText } from "../wire/json";
+import { FORMAT_2, newFormOf } from "../wire/rules";
 import * as api from "../wire/schema";
 import { type Client, codeOf } from "./client";
 
@@ -34,11 +34,6 @@ export async function checkOwner(
   );
 }
 
-/** Whether the SDK of format 1 has refused to write it. */
-function isNewForm([path, kind]: Form): boolean {
-  return kind === "bigint" || kind === "number" || (kind === "Uint8Array" && path.length > 0);
-}
-
 /** False if no workflow task has decided that yet, or if the caller may not read runs. */
 async function hasFormat1(client: Client, workflowId: string): Promise<boolean> {
   try {
@@ -55,9 +50,9 @@ async function hasFormat1(client: Client, workflowId: string): Promise<boolean> 
   return false;
 }
 
-/** Refuses values that the run would misread, because it ignores their notes. Only such values cost a call. */
+/** Refuses values that an older worker of the run would misread, because it ignores their notes. Only such values cost a call. */
 export async function checkReader(client: Client, id: string, values: api.Payloads): Promise<void> {
-  const form = values.payloads.flatMap((payload) => notesOf(payload).forms ?? []).find(isNewForm);
+  const form = values.payloads.map(newFormOf).find(Boolean);
   if (!form || !(await hasFormat1(client, id))) return;
   throw new UsageError(`the run '${id}' began with an older SDK, and would misread ${pathText(form[0])}: send that as a string`);
 }

@@ -49,6 +49,18 @@ export function notesOf(payload?: Payload): Notes {
   return notes ? JSON.parse(notes.toString()) : {};
 }
 
+/** The first part of a value that the SDKs of format 1 have refused to write. Those ignore notes, also malformed ones. */
+export function newFormOf(payload: Payload): Form | undefined {
+  try {
+    const notes = notesOf(payload);
+    // Only Python writes shapes, and its bytes are not those of `Buffer.toJSON`.
+    const isBytes = (kind: Form[1]): boolean => kind === "Uint8Array" || (kind === "Buffer" && "shapes" in notes);
+    return notes.forms?.find(([path, kind]) => kind === "bigint" || kind === "number" || (isBytes(kind) && path.length > 0));
+  } catch {
+    return undefined;
+  }
+}
+
 export function withNotes(payload: Payload, notes: Notes): Payload {
   const all = Buffer.from(JSON.stringify({ ...notesOf(payload), ...notes }));
   return { ...payload, metadata: { ...payload.metadata, [NOTES_KEY]: all } };
@@ -96,7 +108,7 @@ export class Rules {
 
   /** Throws `Unfit` for a malformed value, and another `UsageError` for a wrong codec. */
   take(payload: Payload): unknown {
-    if (this.format === 1) return take(payload);
+    if (this.format === 1 && !newFormOf(payload)) return take(payload);
     const encoding = encodingOf(payload);
     if (payload.metadata[SEALED_NOTES_KEY]) throw new UsageError("a value is encoded: connect with the codec that wrote it");
     if (encoding !== "binary/plain" && !encoding.startsWith("json/")) return take(payload);

@@ -101,3 +101,16 @@ test("the steps of handlers have the ids of their own updates behind a limiter, 
   match(await played(body(false), { afterStart }), /outer context/);
   match(await played((ctx) => ctx.saga(body(false)), { afterStart }), /outer context/);
 });
+
+test("a saga compensates after a library's aggregate of failures, unless that holds a bug", async () => {
+  for (const holding of [(errors) => ({ errors }), (errors) => ({ [Symbol.iterator]: () => errors.values() })]) {
+    const body =
+      (...errors) =>
+      (ctx) => {
+        const error = Object.assign(new Error("several"), { name: "AggregateError" }, holding(errors));
+        return ctx.saga((ctx) => work(ctx, "a", { undo }).then(() => Promise.reject(error))).catch(() => {});
+      };
+    equal(await played(body(new Failed(), new Failed())), "a#1,undo a#1");
+    equal(await played(body(new Failed(), new TypeError())), "several");
+  }
+});

@@ -82,11 +82,18 @@ for (const [id, kind] of Object.entries({
 identify(Unstorable, "Unstorable", "UsageError");
 identify(Unfit, "Unfit", "UsageError");
 
-/** @internal What an error stands for, unless it is a bug. `Promise.any` wraps those of its promises. */
+/** `Promise.any` wraps the errors of its promises. So do libraries such as p-map, in classes of their own with the same name. */
+function partsOf(error: unknown): unknown[] {
+  if (error instanceof AggregateError) return error.errors;
+  if (!(error instanceof Error) || error.name !== "AggregateError") return [];
+  const parts = Object(Reflect.get(error, "errors") ?? error);
+  return Symbol.iterator in parts ? [...parts] : [];
+}
+
+/** @internal What an error stands for, unless it is a bug. */
 export function intended(error: unknown): Failed | Cancelled | undefined {
-  if (error instanceof AggregateError && error.errors.every(intended)) {
-    return intended(error.errors.find((part) => part instanceof Cancelled) ?? error.errors[0]);
-  }
+  const parts = partsOf(error);
+  if (parts.length && parts.every(intended)) return intended(parts.find((part) => part instanceof Cancelled) ?? parts[0]);
   return error instanceof Failed || error instanceof Cancelled ? error : undefined;
 }
 

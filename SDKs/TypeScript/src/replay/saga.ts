@@ -129,7 +129,10 @@ export class Saga extends Scope {
       const cause = intended(error);
       // Code that caught a bug would continue with the effects of half a block.
       if (!cause && this.compensations.length) run.stall(error);
-      if (cause) await this.compensate(cause);
+      // In format 1, a library's aggregate has left a saga without compensations as a bug does, and the run has continued.
+      const passes =
+        run.rules.format === 1 && !this.compensations.length && cause !== error && !(error instanceof AggregateError);
+      if (cause && !passes) await this.compensate(cause);
       run.join(start);
       throw error;
     } finally {

@@ -24,7 +24,8 @@ def test_12_memory_stays_flat_with_many_waiting_runs(site, monkeypatch):
     if not IS_LONG:
         # V8 would still be growing its space for new objects.
         monkeypatch.setenv("NODE_OPTIONS", "--max-semi-space-size=1")
-        monkeypatch.setenv("DENO_V8_FLAGS", "--max-semi-space-size=1")
+    # As the manual says. Deno would let its heap grow to about 4 times the live objects before it collects.
+    monkeypatch.setenv("DENO_V8_FLAGS", "--heap-growing-percent=50,--max-semi-space-size=" + ("8" if IS_LONG else "1"))
     worker = site.worker(cache=site.options["cache"] // (1 if IS_LONG else 10))
     waiting = site.app.remote("waiting", queue=site.queue)
 

@@ -99,7 +99,7 @@ test("a card keeps its points when it continues as new", async (t) => {
 });
 
 test("parallel work and children complete", async (t) => {
-  const { app, fulfill, askForReview, track, dispatch } = example("parallel");
+  const { app, fulfill, askForReview, track, reserveInTime, dispatch } = example("parallel");
   await served(t, app, { namespace: "default" });
   equal(await result(fulfill.options({ id: "f" }), ["pen", "ink"]), ["reservation of pen", "reservation of ink"]);
   await askForReview.handle("review-f").result();
@@ -108,6 +108,8 @@ test("parallel work and children complete", async (t) => {
   await run.signal("delivered");
   equal([await run.result(), await result(track)], ["on time", "late"]);
   equal(await result(dispatch, "pen"), "shipped with the label of pen");
+  equal(await result(reserveInTime, ["cap"]), "tried all");
+  equal(effects().slice(-2), ["reserved cap", "mailed the reservations have ended"]);
 });
 
 test("a saga compensates unless it succeeds or is terminated", async (t) => {

@@ -19,6 +19,20 @@ export const track = app.function("track", async (ctx) => {
   return (await ctx.race([delivery, ctx.sleep("5d")])) ?? "late";
 });
 
+export const reserveInTime = app.function("reserveInTime", async (ctx, items: string[]) => {
+  const reserve = async (ctx: Context): Promise<string> => {
+    try {
+      for (const item of items) {
+        await ctx.step(`reserve-${item}`, () => warehouse.reserve(item)).catch(() => ctx.throwIfCancelled());
+      }
+      return "tried all";
+    } finally {
+      await ctx.cleanUp((ctx) => ctx.step("mail", () => sendMail("the reservations have ended")));
+    }
+  };
+  return (await ctx.race([reserve, ctx.sleep("1h")])) ?? "late";
+});
+
 export const askForReview = app.function("askForReview", async (ctx, orderId: string) => {
   await ctx.sleep("14d");
   await ctx.step("mail", () => sendMail(`please review ${orderId}`));

@@ -38,8 +38,8 @@ app.function("desk", async (ctx) => {
 });
 
 app.function("ships", (ctx, size) =>
-  ctx.saga((undo) => {
-    undo("refund", (attempt) => write(attempt, "refund"));
+  ctx.saga((ctx) => {
+    ctx.undo("refund", (attempt) => write(attempt, "refund"));
     return ctx.step("ship", (attempt) => {
       write(attempt, "ship");
       const circle = [];
@@ -50,7 +50,7 @@ app.function("ships", (ctx, size) =>
 );
 
 app.function("guesses", (ctx, catches) =>
-  ctx.saga(async (undo) => {
+  ctx.saga(async (ctx) => {
     const refund = (attempt) => {
       try {
         write(attempt, "refund", { undone: attempt.undoneKey });
@@ -58,19 +58,19 @@ app.function("guesses", (ctx, catches) =>
         if (!catches) throw error;
       }
     };
-    undo("refund", refund);
-    undo("refund", refund);
+    ctx.undo("refund", refund);
+    ctx.undo("refund", refund);
     await ctx.step("write", (attempt) => write(attempt, "charge"));
     throw new Failed("sold out");
   }),
 );
 
 app.function("repeats", (ctx, isBound) =>
-  ctx.saga(async (undo) => {
-    undo("refund", (attempt) => write(attempt, "refund"));
+  ctx.saga(async (ctx) => {
+    ctx.undo("refund", (attempt) => write(attempt, "refund"));
     const branch = async (readsKey) => {
       await (readsKey ? ctx.receive("go") : ctx.sleep(1));
-      const options = isBound ? { undo() {} } : { onMaxAttempts: "pause" };
+      const options = isBound ? { ctx.undo() {} } : { onMaxAttempts: "pause" };
       return ctx.step("mail", (attempt) => (readsKey ? attempt.key : write(attempt, "mail")), options);
     };
     return (await Promise.all([branch(false), branch(true)]))[1];

@@ -70,7 +70,7 @@ app.function("repeats", (ctx, isBound) =>
     ctx.undo("refund", (attempt) => write(attempt, "refund"));
     const branch = async (readsKey) => {
       await (readsKey ? ctx.receive("go") : ctx.sleep(1));
-      const options = isBound ? { ctx.undo() {} } : { onMaxAttempts: "pause" };
+      const options = isBound ? { undo() {} } : { onMaxAttempts: "pause" };
       return ctx.step("mail", (attempt) => (readsKey ? attempt.key : write(attempt, "mail")), options);
     };
     return (await Promise.all([branch(false), branch(true)]))[1];

@@ -13,6 +13,7 @@ from .._errors import CallError, log
 from .codec import convert
 from .http2 import HTTP2Link
 from .link import UNSENT, Link, Peers
+from .pace import POLL_METHODS, SLOW_SECONDS, UNPACED_METHODS, Pace
 from .pool import Method, Request, Response
 from .settings import Settings
 from .statuses import refuses_size
@@ -28,6 +29,8 @@ UNAVAILABLE_COUNT_MAX = 3
 BACKOFF_SECONDS_MIN, BACKOFF_SECONDS_MAX = 0.05, 1.0
 # A wait that fails after this time was held, and then ended by a proxy.
 HELD_SECONDS_MIN = 0.9
+# With these words a cluster announces a planned switch.
+_SWITCH_WORDS = "for a switch to its standby"
 PASSING_CODES = {"UNAVAILABLE", "RESOURCE_EXHAUSTED", "DEADLINE_EXCEEDED", "ABORTED", "CANCELLED", "INTERNAL"}
 
 M = TypeVar("M", bound=Message)
@@ -44,7 +47,8 @@ class Call:
 
     link: Link
     sent: object = None
-    has_renewed = is_wait = False
+    has_renewed = is_wait = is_paced = False
+    turn = 0
     pause = 0.01
     began = until = 0.0
 
@@ -59,7 +63,10 @@ class Call:
         if self not in channel.calls:
             return
         self.began = channel.loop.time()
+        if self.is_paced and channel.pace.peak:
+            self.timeout = max(self.timeout, channel.pace.seconds(self.began))
         if link := channel.free_link():
+            self.turn = channel.turn
             self.link, self.sent = link, link.call(self.method.path, self.data, self.timeout, self.ended)
         else:
             channel.loop.call_soon(self.ended, "RESOURCE_EXHAUSTED", b"this client has too many open calls")
@@ -68,6 +75,8 @@ class Call:
         channel, self.sent = self.channel, None
         if self not in channel.calls:
             return
+        if self.is_paced and (now := channel.loop.time()) - self.began >= SLOW_SECONDS:
+            self.note_slowness(code, now)
         if code != "OK":
             return self.failed(code, data.decode(errors="replace"))
         channel.unavailable_count = channel.change_count = 0
@@ -78,6 +87,12 @@ class Call:
         channel.calls.remove(self)
         self.answered(None, answer)
 
+    def note_slowness(self, code: str, now: float) -> None:
+        if code == "DEADLINE_EXCEEDED":
+            self.channel.leave(self.turn)
+        if code == "DEADLINE_EXCEEDED" or code == "OK" and self.method.name not in POLL_METHODS:
+            self.channel.pace.note(min(now - self.began, self.timeout), now)
+
     def failed(self, code: str, text: str) -> None:
         channel, now = self.channel, self.channel.loop.time()
         if code == UNSENT:
@@ -86,6 +101,8 @@ class Call:
         self.until = self.until or now + self.patience
         if code == "UNAVAILABLE":
             channel.distrust(self.link)
+            if _SWITCH_WORDS in text:
+                channel.switch_announced = now
         if code == "UNAUTHENTICATED" and not self.has_renewed:
             self.has_renewed = True
             channel.renew_token().add_done_callback(lambda _: self.attempt())
@@ -127,6 +144,8 @@ class Channel:
         # The changes of the node since the last answer. The links connect at `connect_at`, and the next node's at `change_at`.
         self.change_count = 0
         self.connect_at = self.change_at = 0.0
+        self.pace = Pace()
+        self.switch_announced = float("-inf")
         self.is_closed = False
         self.random = random.Random()
         # A link must not keep the variables of whichever caller has opened it.
@@ -188,10 +207,17 @@ class Channel:
     def distrust(self, link: Link) -> None:
         if link in self.links:
             self.unavailable_count += 1
-            # While a shard is down every node says so, and the former links still have their polls.
-            may_leave = self.loop.time() >= self.change_at and len(self.former_links) < LINK_COUNT_MAX
-            if not link.is_open or self.unavailable_count >= UNAVAILABLE_COUNT_MAX and may_leave:
+            if not link.is_open or self.unavailable_count >= UNAVAILABLE_COUNT_MAX and self.may_leave():
                 self.change_node()
+
+    def leave(self, turn: int) -> None:
+        """For a node that answers pings, but not a call. A link that still connects has a deadline of its own."""
+        if turn == self.turn and self.links and self.links[0].is_greeted and self.may_leave():
+            self.change_node()
+
+    def may_leave(self) -> bool:
+        """While a shard is down every node fails, and the former links still have their polls."""
+        return self.loop.time() >= self.change_at and len(self.former_links) < LINK_COUNT_MAX
 
     def change_node(self) -> None:
         """Open calls end where they are."""
@@ -214,9 +240,14 @@ class Channel:
         answered: Answered[Response],
         timeout: float = 10,
         patience: float | None = None,
+        is_paced: bool = True,
     ) -> Call:
-        """`timeout` is for one attempt. `patience` is for all that follow a failure. The caller applies the codec."""
+        """The caller applies the codec.
+
+        `timeout` is for one attempt, and grows with the pace. `patience` is for all attempts that follow a failure.
+        """
         call = Call(self, method, data, answered, timeout, self.settings.timeout if patience is None else patience)
+        call.is_paced = is_paced and method.name not in UNPACED_METHODS
         self.refuse(call) if self.is_closed else self.calls.add(call)
         call.attempt()
         return call
@@ -236,7 +267,7 @@ class Channel:
                 future.set_exception(error) if error else future.set_result(answer)
 
         future: asyncio.Future[Response] = self.loop.create_future()
-        call = self.send(method, request.SerializeToString(), answered, timeout, patience)
+        call = self.send(method, request.SerializeToString(), answered, timeout, patience, not is_wait)
         call.is_wait = is_wait
         try:
             return await future

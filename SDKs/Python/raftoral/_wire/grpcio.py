@@ -53,6 +53,12 @@ class GrpcioLink:
         ]
         return [grpc.aio.secure_channel(target, grpc.ssl_channel_credentials(*files), one) for one in named]
 
+    @property
+    def is_greeted(self) -> bool:
+        if not self.is_open or not self.opening.done() or self.opening.exception():
+            return False
+        return bool(self.opening.result()[0].get_state() == grpc.ChannelConnectivity.READY)
+
     def has_room(self) -> bool:
         return self.is_open and len(self.calls) < self.peers.stream_count_max
 

@@ -80,6 +80,10 @@ class Link(Protocol):
     # False once it takes no further calls. It closes after its last one.
     is_open: bool
 
+    @property
+    def is_greeted(self) -> bool:
+        """Whether the peer has sent its settings."""
+
     def has_room(self) -> bool: ...
     def call(self, path: str, request: bytes, timeout: float, done: Done) -> object:
         """Returns what `cancel` takes. `timeout` does not run while the request or the answer makes progress."""

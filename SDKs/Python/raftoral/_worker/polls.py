@@ -57,8 +57,10 @@ class Polls(Generic[Task]):
         if count > 0 and not self.worker.is_stopping and (now := self.channel.loop.time()) >= self.resume_at:
             self.open_count += count
             self.sent = now
+            # Temporal's server does not end the polls of a worker that stops, so they stay short there.
+            is_paced = self.worker.client.is_raftoral
             for _ in range(count):
-                self.channel.send(self.method, self.request, partial(self.answered, now), self.timeout, 0)
+                self.channel.send(self.method, self.request, partial(self.answered, now), self.timeout, 0, is_paced)
 
     def answered(self, sent: float, error: CallError | None, task: Task) -> None:
         self.open_count -= 1

@@ -116,7 +116,8 @@ class Runs:
         run_id, now = task.workflow_execution.run_id, self.worker.loop.time()
         if task.HasField("query"):
             return self.take_query(task)
-        if now - sent > self.worker.lease:
+        # The pace may have halved since the call began.
+        if now - sent > self.worker.lease + 2 * self.worker.channel.pace.seconds(now):
             return None
         if shortcut := self.shortcuts.get(run_id):
             self.shortcuts[run_id] = shortcut[0], now

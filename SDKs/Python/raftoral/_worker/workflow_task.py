@@ -23,6 +23,8 @@ OPEN_WORK_COUNT_MAX = 1_000
 INPUT_BYTE_COUNT_MAX = 1 << 20
 # A run stops at this part of its history's limits, because the server would terminate it at the end.
 HISTORY_SHARE_MAX = 0.95
+# The answer to a completion brings attempts, which a repeated call does not get. So it must outlast the first slow commit.
+_COMPLETION_SECONDS = 30
 _EVENTS_OF_STEP = 6
 _REFUSALS = "PERMISSION_DENIED", "OUT_OF_RANGE"
 Completion = pb.RespondWorkflowTaskCompletedRequest
@@ -200,9 +202,8 @@ class WorkflowTask:
         self.sent = self.worker.loop.time()
         # Encoded messages merge when they are joined.
         common = self.runs.sticky_fields if self.runs.cache.count_max and not self.worker.is_stopping else self.runs.plain_fields
-        self.worker.channel.send(
-            pb.RespondWorkflowTaskCompleted, completion.SerializeToString() + common, self.answered, patience=self.worker.lease
-        )
+        data = completion.SerializeToString() + common
+        self.worker.channel.send(pb.RespondWorkflowTaskCompleted, data, self.answered, _COMPLETION_SECONDS, self.worker.lease)
 
     def answered(self, error: CallError | None, answer: pb.RespondWorkflowTaskCompletedResponse) -> None:
         if error:

@@ -5,6 +5,7 @@ import { CallError } from "../errors";
 import { FrameLink } from "./http2";
 import { LibraryLink } from "./library";
 import { type Link, type Stream, UNSENT } from "./link";
+import { Pace, POLL_METHODS, SLOW_MILLISECONDS, UNPACED_METHODS } from "./pace";
 import { Peers } from "./peers";
 import { decode } from "./protobuf";
 import type { Messages } from "./schema";
@@ -23,6 +24,8 @@ const UNAVAILABLE_COUNT_MAX = 3;
 const [BACKOFF_MILLISECONDS_MIN, BACKOFF_MILLISECONDS_MAX] = [50, 1_000];
 // A wait that fails after this time was held, and then ended by a proxy.
 const HELD_MILLISECONDS_MIN = 900;
+// With these words a cluster announces a planned switch.
+const SWITCH_WORDS = "for a switch to its standby";
 export const PASSING_CODES = ["UNAVAILABLE", "RESOURCE_EXHAUSTED", "DEADLINE_EXCEEDED", "ABORTED", "CANCELLED", "INTERNAL"];
 
 export type MethodName = { [K in keyof Messages]: K extends `${infer Name}Response` ? Name : never }[keyof Messages];
@@ -30,8 +33,9 @@ export type RequestOf<N extends MethodName> = Messages[`${N}Request`];
 export type AnswerOf<N extends MethodName> = Messages[`${N}Response`];
 
 export interface CallOptions {
-  /** For one attempt. */
+  /** For one attempt. It grows with the pace, unless `isPaced` is false. */
   timeout?: number;
+  isPaced?: boolean;
   /** For all attempts that follow a failure. */
   patience?: number;
   /** A wait that was held ends as `DEADLINE_EXCEEDED`, whoever has ended it. */
@@ -60,6 +64,9 @@ class Call {
   private stream?: Stream;
   private pause = 10;
   private began = 0;
+  private turn = 0;
+  private timeout = this.options.timeout ?? 10_000;
+  private readonly isPaced = (this.options.isPaced ?? !this.options.isWait) && !UNPACED_METHODS.includes(this.name);
   private until?: number;
   private hasRenewed = false;
 
@@ -77,13 +84,14 @@ class Call {
     PATHS[this.name] ??= `/temporal.api.workflowservice.v1.WorkflowService/${this.name}`;
     this.began = performance.now();
     this.link = this.channel.freeLink();
-    this.stream = this.link?.call(PATHS[this.name], this.data, this.options.timeout ?? 10_000, (code, content) =>
-      this.ended(code, content),
-    );
+    this.turn = this.channel.turn;
+    if (this.isPaced) this.timeout = Math.max(this.timeout, this.channel.pace.milliseconds(this.began));
+    this.stream = this.link?.call(PATHS[this.name], this.data, this.timeout, (code, content) => this.ended(code, content));
     if (!this.link) this.failed("RESOURCE_EXHAUSTED", "this client has too many open calls");
   }
 
   private ended(code: string, content: Buffer | string): void {
+    if (this.isPaced) this.noteSlowness(code, performance.now());
     if (typeof content === "string") {
       if (this.channel.calls.has(this)) this.failed(code, content);
       return;
@@ -98,6 +106,14 @@ class Call {
     }
   }
 
+  private noteSlowness(code: string, now: number): void {
+    if (now - this.began < SLOW_MILLISECONDS) return;
+    if (code === "DEADLINE_EXCEEDED") this.channel.leave(this.turn);
+    if (code === "DEADLINE_EXCEEDED" || (code === "OK" && !POLL_METHODS.includes(this.name))) {
+      this.channel.pace.note(Math.min(now - this.began, this.timeout), now);
+    }
+  }
+
   private failed(code: string, text: string): void {
     const now = performance.now();
     if (code === UNSENT) {
@@ -107,6 +123,7 @@ class Call {
     }
     this.until ??= now + (this.options.patience ?? this.channel.settings.timeout);
     if (code === "UNAVAILABLE" && this.link) this.channel.distrust(this.link);
+    if (code === "UNAVAILABLE" && text.includes(SWITCH_WORDS)) this.channel.switchAnnounced = now;
     const isPassing = PASSING_CODES.includes(code);
     if (code === "UNAUTHENTICATED" && !this.hasRenewed) {
       this.hasRenewed = true;
@@ -134,13 +151,15 @@ class Call {
 export class Channel {
   readonly peers = new Peers(this.settings);
   readonly calls = new Roster<Call>();
+  readonly pace = new Pace();
+  switchAnnounced = -Infinity;
+  turn = 0;
   unavailableCount = 0;
   /** The changes of the node since the last answer. */
   changeCount = 0;
   isClosed = false;
   private links: Link[] = [];
   private formerLinks: Link[] = [];
-  private turn = 0;
   // The links connect at `connectAt`, and those of the next node at `changeAt`.
   private connectAt = 0;
   private changeAt = 0;
@@ -190,10 +209,17 @@ export class Channel {
 
   distrust(link: Link): void {
     if (!this.links.includes(link)) return;
-    // While a shard is down every node says so, and the former links still have their polls.
-    const hasRoom = this.formerLinks.filter((former) => !former.isClosed).length < LINK_COUNT_MAX;
-    const mayLeave = hasRoom && performance.now() >= this.changeAt;
-    if (!link.isOpen || (++this.unavailableCount >= UNAVAILABLE_COUNT_MAX && mayLeave)) this.changeNode();
+    if (!link.isOpen || (++this.unavailableCount >= UNAVAILABLE_COUNT_MAX && this.mayLeave())) this.changeNode();
+  }
+
+  /** For a node that answers pings, but not a call. A link that still connects has a deadline of its own. */
+  leave(turn: number): void {
+    if (turn === this.turn && this.links[0]?.isGreeted && this.mayLeave()) this.changeNode();
+  }
+
+  /** While a shard is down every node fails, and the former links still have their polls. */
+  private mayLeave(): boolean {
+    return performance.now() >= this.changeAt && this.formerLinks.filter((former) => !former.isClosed).length < LINK_COUNT_MAX;
   }
 
   /** Open calls end where they are. */

@@ -62,7 +62,7 @@ export abstract class Link {
   /** Whether calls may begin. */
   protected isReady = false;
   /** Whether the peer has sent its settings. */
-  protected isGreeted = false;
+  isGreeted = false;
   protected lacksAlpn = false;
   protected readonly calls = new Roster<Stream>();
   // The small and the large calls that have unsent bytes.

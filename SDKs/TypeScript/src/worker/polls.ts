@@ -55,7 +55,9 @@ export class Polls<N extends PollName> {
     for (let count = Math.min(this.wantedCount - this.openCount, countMax); count > 0; count--) {
       this.openCount++;
       this.sent = now;
-      this.worker.client.channel.send(this.name, this.request, { timeout: this.timeout, patience: 0 }).then(
+      // Temporal's server does not end the polls of a worker that stops, so they stay short there.
+      const { channel, isRaftoral: isPaced } = this.worker.client;
+      channel.send(this.name, this.request, { timeout: this.timeout, patience: 0, isPaced }).then(
         (task) => this.answered(now, task),
         (error: CallError) => (error.code === "DEADLINE_EXCEEDED" ? this.answered(now) : this.failed(error)),
       );

@@ -72,9 +72,11 @@ export class Runs {
   take(task: WorkflowTask, sent: number): void {
     const { runId } = task.workflowExecution;
     const now = performance.now();
+    // The pace may have halved since the call began.
+    const ageMax = this.worker.app.lease + 2 * this.worker.client.channel.pace.milliseconds(now);
     if (has(task, "query")) {
       this.takeQuery(task).catch(ignore);
-    } else if (now - sent <= this.worker.app.lease) {
+    } else if (now - sent <= ageMax) {
       const shortcut = this.shortcuts.get(runId);
       const turn = this.turns.get(runId);
       if (shortcut) shortcut.seen = now;

@@ -23,6 +23,8 @@ import { type Disturbances, expose, RECURRENCE_MILLISECONDS_MAX } from "./distur
 const OPEN_WORK_COUNT_MAX = 1_000;
 // The inputs that one workflow task sends. Further ones follow in the next.
 const INPUT_BYTE_COUNT_MAX = 1 << 20;
+// The answer to a completion brings attempts, which a repeated call does not get. So it must outlast the first slow commit.
+const COMPLETION_MILLISECONDS = 30_000;
 const EVENTS_OF_STEP = 6;
 export const COMPLETE = "RespondWorkflowTaskCompleted";
 export type WorkflowTask = api.PollWorkflowTaskQueueResponse;
@@ -117,7 +119,8 @@ export class Turn {
       const common = runs.cache.countMax && !worker.isStopping ? runs.stickyFields : runs.plainFields;
       const data = await client.seal(COMPLETE, client.encode(COMPLETE, completion, common));
       sent = performance.now();
-      this.accept(await client.channel.send(COMPLETE, data, { patience: worker.app.lease }), sent);
+      const options = { timeout: COMPLETION_MILLISECONDS, patience: worker.app.lease };
+      this.accept(await client.channel.send(COMPLETE, data, options), sent);
     } catch (error) {
       // The server repeats the task, and a new replay takes the place of this one.
       this.entry.run.onDisturbed = undefined;

@@ -94,7 +94,9 @@ class Steps:
         if needs_thread := step.needs_thread():
             self.note_thread(step)
             room = min(room, self.free_thread_count() - sum(polls.open_count for polls in self.threaded_polls()))
-        step.is_eager = room > 0 and not (step.options.queue or self.worker.is_stopping or self.keeper.is_starved)
+        # An attempt is used up if that answer is lost. The server takes it back only from a poll.
+        needs_poll = step.options.queue or step.options.attempts == 1 and self.client.limits.pauses_steps
+        step.is_eager = room > 0 and not (needs_poll or self.worker.is_stopping or self.keeper.is_starved)
         if step.is_eager:
             self.reserved.add(id(step))
             if needs_thread:

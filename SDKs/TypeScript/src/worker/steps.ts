@@ -44,7 +44,9 @@ export class Steps {
 
   /** Decides whether the step is to come back with the answer to its workflow task. */
   reserve(step: Step): boolean {
-    const isEager = !step.options.queue && !this.worker.isStopping && this.freeCount() > openCountOf(this.polls);
+    // An attempt is used up if that answer is lost. The server takes it back only from a poll.
+    const needsPoll = step.options.queue || (step.options.attempts === 1 && this.worker.client.limits.pausesSteps);
+    const isEager = !needsPoll && !this.worker.isStopping && this.freeCount() > openCountOf(this.polls);
     step.attributes.requestEagerExecution = isEager;
     this.reservedCount += Number(isEager);
     return isEager;

@@ -120,7 +120,7 @@ export interface DurableFunction<A extends unknown[], R> {
 export type Status = "running" | "completed" | "failed" | "cancelled" | "terminated" | "timed out" | "paused";
 
 export interface Chunk {
-  /** `restart`: drop the step's earlier values. `truncated`: the history has no room for further ones. */
+  /** `restart`: drop the step's earlier values. `truncated`: further ones are left out. */
   kind: "value" | "restart" | "truncated";
   /** Ids repeat after continue-as-new, so it ends with `@2` in the second run that a reader sees, and so on. */
   step: string;

@@ -1,6 +1,7 @@
 """Turns the batches in a history into chunks. docs/internals/formats.md has the form of a batch.
 
-The chunks of a run follow from its history alone, so a reader that resumes at a cursor gets the same ones.
+The chunks of a run follow from its history alone, so a reader that resumes at a cursor gets the same ones. After a
+restore or a promotion, other events get the ids of the lost ones. So a cursor also has the time of its event.
 """
 
 import dataclasses
@@ -10,10 +11,10 @@ import re
 from collections.abc import AsyncIterator
 from typing import Any, Literal
 
-from .._errors import UsageError
+from .._errors import CallError, UsageError
 from .._wire import schema as pb
 from .._wire import values
-from .._wire.names import STREAM_SIGNAL
+from .._wire.names import BATCH_COUNT_MARK, STREAM_SIGNAL
 from .client import Client
 from .runs import next_run_id, successor
 
@@ -21,11 +22,13 @@ Kind = Literal["value", "restart", "truncated"]
 # Its index within the event, its kind, its step and its value.
 _Part = tuple[int, Kind, str, Any]
 _STEP_ENDINGS = {f"activity_task_{name}_event_attributes" for name in ("completed", "failed", "timed_out", "canceled")}
+# How often one reader starts again because the cluster has lost what it had read. Then it gets the error.
+REWIND_COUNT_MAX = 10
 
 
 @dataclasses.dataclass(frozen=True)
 class Chunk:
-    """`restart`: drop the step's earlier values, because it runs again. `truncated`: the history has no room for further ones.
+    """`restart`: drop the step's earlier values, because it runs again. `truncated`: further ones are left out.
 
     The ids of steps repeat after continue-as-new, so `step` ends with `@2` in the second run that a reader sees, and so on.
     """
@@ -47,6 +50,8 @@ class _Reader:
         self.newest: dict[str, tuple[int, int, float]] = {}
         # The steps whose values the caller has.
         self.shown: set[str] = set()
+        # Those of them that are truncated, and whether a lost batch is the reason.
+        self.truncated: dict[str, bool] = {}
         # The run that a reset has made, until its first workflow task. Before that, a repair adds the outcomes that it keeps.
         self.resetting = ""
 
@@ -55,7 +60,22 @@ class _Reader:
         self.shown -= steps
         for step in dropped:
             self.newest[step] = (*self.newest[step][:2], math.inf)
+            self.truncated.pop(step, None)
         return [(index, "restart", step, None) for index, step in enumerate(dropped)]
+
+    def truncate(self, step: str, is_lost: bool) -> list[_Part]:
+        if step in self.truncated:
+            return []
+        self.truncated[step] = is_lost
+        return [(1, "truncated", step, None)]
+
+    def check_end(self, step: str, identity: str) -> list[_Part]:
+        count = re.search(BATCH_COUNT_MARK + r"([0-9]{1,9})$", identity)
+        if not count or self.resetting or step in self.shown and self.newest[step][2] >= int(count[1]):
+            return []
+        self.newest.setdefault(step, (0, 0, 0))
+        self.shown.add(step)
+        return self.truncate(step, is_lost=True)
 
     def read(self, event: pb.HistoryEvent) -> list[_Part]:
         if event.workflow_execution_signaled_event_attributes.signal_name == STREAM_SIGNAL:
@@ -69,7 +89,8 @@ class _Reader:
             if (step := self.steps.get(started.scheduled_event_id, "")) in self.shown and self.newest[step][1] != started.attempt:
                 return self.restart({step})
         elif (name := str(event.WhichOneof("attributes"))) in _STEP_ENDINGS:
-            self.open.discard(self.steps.get(getattr(event, name).scheduled_event_id, ""))
+            self.open.discard(step := self.steps.get(getattr(event, name).scheduled_event_id, ""))
+            return self.check_end(step, event.activity_task_completed_event_attributes.identity)
         elif event.workflow_task_failed_event_attributes.cause == pb.WORKFLOW_TASK_FAILED_CAUSE_RESET_WORKFLOW:
             self.resetting = event.workflow_task_failed_event_attributes.new_run_id
         elif self.resetting and event.event_type == pb.EVENT_TYPE_WORKFLOW_TASK_SCHEDULED:
@@ -92,8 +113,9 @@ class _Reader:
         parts = self.restart({step}) if former and former[:2] != position[:2] else []
         self.newest[step] = position
         self.shown.add(step)
-        if added is None:
-            return [*parts, (1, "truncated", step, None)]
+        expected = former[2] + 1 if former and former[:2] == position[:2] else 1
+        if added is None or position[2] > expected or step in self.truncated:
+            return parts + self.truncate(step, is_lost=added is not None)
         parts.extend((index, "value", step, value) for index, value in enumerate(added, 1))
         return parts
 
@@ -109,30 +131,76 @@ async def _inherited(client: Client, execution: pb.WorkflowExecution) -> tuple[s
     return set(), 0
 
 
-async def read_stream(client: Client, workflow_id: str, cursor: str) -> AsyncIterator[Chunk]:
-    def chunks(event_id: int, parts: list[_Part]) -> list[Chunk]:
-        suffix = f"@{run_number}" if run_number > 1 else ""
+class _Position:
+    """How far the caller has read."""
+
+    def __init__(self, cursor: str) -> None:
+        if not (found := re.fullmatch(r"([\w-]*):(\d+):(\d+)(?::(\d+))?(?:@(\d+))?", cursor)):
+            raise UsageError(f"{cursor!r} is no cursor: give that of a chunk")
+        self.run_id, self.run_number = found[1], int(found[5] or 1)
+        self.move(int(found[2]), float(found[3]), int(found[4]) if found[4] else None)
+
+    def move(self, event_id: int, index: float = math.inf, time: int | None = None) -> None:
+        self.event_id, self.index, self.time = event_id, index, time
+
+    def chunk(self, kind: Kind, step: str, value: Any, place: str) -> Chunk:
+        suffix = f"@{self.run_number}" if self.run_number > 1 else ""
+        return Chunk(kind, step + suffix, value, f"{self.run_id}:{place}{suffix}")
+
+    def chunks(self, event: pb.HistoryEvent, parts: list[_Part]) -> list[Chunk]:
+        time = event.event_time.ToMilliseconds()
+        if event.event_id == self.event_id and self.time not in (None, time):
+            raise self.lost()
         return [
-            Chunk(kind, step + suffix, value, f"{run_id}:{event_id}:{index}{suffix}")
+            self.chunk(kind, step, value, f"{event.event_id}:{index}:{time}")
             for index, kind, step, value in parts
-            if (event_id, index) > after
+            if (event.event_id, index) > (self.event_id, self.index)
         ]
 
-    if not (found := re.fullmatch(r"([\w-]*):(\d+):(\d+)(?:@(\d+))?", cursor)):
-        raise UsageError(f"{cursor!r} is no cursor: give that of a chunk")
-    run_id = found[1] or (await client.describe(workflow_id)).workflow_execution_info.execution.run_id
-    after, run_number = (int(found[2]), float(found[3])), int(found[4] or 1)
-    while run_id:
-        reader = _Reader()
-        async for page in client.pages(pb.WorkflowExecution(workflow_id=workflow_id, run_id=run_id), wait_new_event=True):
-            for event in page.events:
-                for chunk in chunks(event.event_id, reader.read(event)):
-                    yield chunk
-        following, read_id = await successor(client, workflow_id, run_id, event), 0
-        if next_run_id(event):
-            run_number += 1
-        elif following:
-            kept, read_id = await _inherited(client, pb.WorkflowExecution(workflow_id=workflow_id, run_id=following))
-            for chunk in chunks(event.event_id, reader.restart(reader.shown - kept)):
+    def rewind(self, shown: set[str]) -> list[Chunk]:
+        """No history tells which of these chunks are still to come, so all cursors but the last fit no event."""
+        self.move(0)
+        steps = sorted(shown)
+        return [self.chunk("restart", step, None, "0:0" if step == steps[-1] else "1:0:0") for step in steps]
+
+    def lost(self) -> CallError:
+        problem = f"a restore or a promotion has lost the cursor's part of the run {self.run_id}"
+        return CallError("DATA_LOSS", f"{problem}: drop all values, and read the stream without `after`")
+
+
+async def read_stream(client: Client, workflow_id: str, cursor: str) -> AsyncIterator[Chunk]:
+    position, rewind_count, incomplete = _Position(cursor), 0, ""
+    if position.event_id or not position.run_id:
+        info = (await client.describe(workflow_id, position.run_id)).workflow_execution_info
+        position.run_id = info.execution.run_id
+        if info.history_length < position.event_id:
+            raise position.lost()
+    while run_id := position.run_id:
+        reader, event = _Reader(), pb.HistoryEvent()
+        try:
+            async for page in client.pages(pb.WorkflowExecution(workflow_id=workflow_id, run_id=run_id), wait_new_event=True):
+                for event in page.events:
+                    for chunk in position.chunks(event, reader.read(event)):
+                        yield chunk
+        except CallError as error:
+            rewind_count += 1
+            if error.code != "FAILED_PRECONDITION" or "time went back" not in error.message or rewind_count > REWIND_COUNT_MAX:
+                raise
+            for chunk in position.rewind(reader.shown) if event.event_id >= position.event_id else ():
                 yield chunk
-        run_id, after = following, (read_id, math.inf)
+            continue
+        if event.event_id < position.event_id:
+            raise position.lost()
+        following, read_id = await successor(client, workflow_id, run_id, event), 0
+        if following and not next_run_id(event):
+            kept, read_id = await _inherited(client, pb.WorkflowExecution(workflow_id=workflow_id, run_id=following))
+            for chunk in position.chunks(event, reader.restart(reader.shown - kept)):
+                yield chunk
+        else:
+            position.run_number += 1
+            incomplete = incomplete or next((step for step, is_lost in reader.truncated.items() if is_lost), "")
+        position.run_id = following
+        position.move(read_id)
+    # Only now, because a retry may replace the attempt, and the values of other steps must stay readable.
+    if incomplete:
+        raise CallError("DATA_LOSS", f"the history of {workflow_id!r} lacks values that {incomplete} has emitted: use the run's result")

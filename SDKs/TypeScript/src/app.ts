@@ -112,12 +112,12 @@ export class App {
     try {
       if (worker) await checkRuntime();
       await client.open();
-      await worker?.start();
+      if (worker) await worker.start(add);
+      else add();
     } catch (error) {
       disconnect();
       throw error;
     }
-    add();
     let closing: Promise<void> | undefined;
     return disposable({
       close: () => (closing ??= Promise.resolve(worker?.stop()).finally(disconnect)),

@@ -1,5 +1,6 @@
 """The schedules that functions declare."""
 
+import asyncio
 import re
 import uuid
 from datetime import timedelta
@@ -8,11 +9,13 @@ from typing import Any
 from .._errors import CallError, UsageError, log
 from .._wire import schema as pb
 from .._wire import values
+from .._wire.channel import PASSING_CODES
 from .._wire.messages import duration
 from .._wire.names import FORMAT_HEADER
 from .client import Client
 from .functions import Target
 
+_RETRY_SECONDS = 1
 _ROLE_REMEDY = "serve the app once with the role application or operator"
 
 
@@ -50,9 +53,8 @@ async def _check_schedule(client: Client, schedule_id: str, declared: pb.Payload
     log.error("cannot declare the schedule %s: %s", schedule_id, _ROLE_REMEDY)
 
 
-async def declare_schedule(client: Client, function: Target, when: str | timedelta) -> None:
+async def _declare(client: Client, function: Target, when: str | timedelta) -> None:
     """An operator's changes stay until the declaration changes, and a pause stays even then."""
-    _check_fields(function, str(when))
     app, schedule_id = function._app, f"{function._app.queue}/{function.name}"
     spec = {"cron_string": [when]} if isinstance(when, str) else {"interval": [{"interval": duration(when)}]}
     # Strictness is part of the declaration, so a rollback to 0.5.0 removes the header that would keep its workers out.
@@ -76,3 +78,43 @@ async def declare_schedule(client: Client, function: Target, when: str | timedel
     if not _is_declared(known := await _describe(client, schedule_id), declared):
         schedule.update(state=known.state, policies=known.policies)
         await client.call(pb.UpdateSchedule, pb.UpdateScheduleRequest(request_id=str(uuid.uuid4()), **fields))
+
+
+class Declarations:
+    """Declares an app's schedules in the background. One group keeps them, and the others have work while that is down."""
+
+    def __init__(self, client: Client, schedules: list[tuple[Target, str | timedelta]]) -> None:
+        for function, when in schedules:
+            _check_fields(function, str(when))
+        self.client, self.is_detached = client, False
+        self.refusal: Exception | None = None
+        self.tasks = {function.name: client.channel.spawn(self.declare(function, when)) for function, when in schedules}
+
+    async def declare(self, function: Target, when: str | timedelta) -> None:
+        while True:
+            try:
+                return await _declare(self.client, function, when)
+            except Exception as error:  # noqa: BLE001
+                if not isinstance(error, CallError) or error.code not in PASSING_CODES:
+                    self.refusal = self.refusal or error
+                    if self.is_detached:
+                        log.error("the schedule of %s is refused: %s. Correct it, and serve the app again", function.name, error)
+                    return None
+                log.warning("cannot declare the schedule of %s, and tries again: %s", function.name, error)
+            await asyncio.sleep(_RETRY_SECONDS)
+
+    async def wait(self, seconds: float) -> None:
+        """Raises a refusal that comes within this time."""
+        if self.tasks:
+            await asyncio.wait(self.tasks.values(), timeout=seconds)
+        if self.refusal:
+            raise self.refusal
+
+    def detach(self) -> None:
+        self.is_detached = True
+        if names := [name for name, task in self.tasks.items() if not task.done()]:
+            log.warning("the app serves, and declares the schedules of %s once the cluster answers", ", ".join(names))
+
+    def cancel(self) -> None:
+        for task in self.tasks.values():
+            task.cancel()

@@ -9,7 +9,7 @@ from typing import Any, Protocol
 
 from .._client.client import CONNECT_SECONDS, Client
 from .._client.functions import Target
-from .._client.schedules import declare_schedule
+from .._client.schedules import Declarations
 from .._errors import UsageError, log
 from .._replay.definitions import Definition
 from .._replay.run import Run
@@ -29,6 +29,8 @@ from .watchdog import Watchdog
 TICK_SECONDS = 0.1
 # How often a worker asks for the limits of its namespace.
 LIMITS_SECONDS = 30
+# How long a start waits for its schedules: before it polls, so that a refused app usually takes no work, and then while it serves.
+_DECLARE_SECONDS_BEFORE, _DECLARE_SECONDS_AFTER = 0.5, 4.5
 # The server gives the tasks of a run with history format 2 only to workers whose key ends so.
 _FORMAT_SUFFIX = "/raftoral-2"
 
@@ -112,15 +114,18 @@ class Worker:
             raise UsageError(f"the app '{self.app.queue}' has no functions: import their modules first, or use connect")
         if self.app._on_max_attempts == "pause":
             await self.client.require_pauses(f"the app '{self.app.queue}'", CONNECT_SECONDS)
-        for name, when in self.schedules.items():
-            await declare_schedule(self.client, self.app._functions[name], when)
+        declarations = Declarations(self.client, [(self.app._functions[name], when) for name, when in self.schedules.items()])
+        await declarations.wait(_DECLARE_SECONDS_BEFORE)
         self.client.worker, self.watchdog = self, Watchdog(self.lease, lambda: self.steps.keeper.is_active)
         self.channel.spawn(self.follow_limits())
         forks.guard(self)
         self.tick()
         try:
+            await declarations.wait(_DECLARE_SECONDS_AFTER)
+            declarations.detach()
             yield
         finally:
+            declarations.cancel()
             await self.stop()
 
     async def follow_limits(self) -> None:

@@ -14,7 +14,7 @@ import { put } from "../wire/values";
 import { type Client, codeOf } from "./client";
 import { type Owner, packSignal, RunHandle, rulesOf } from "./handle";
 import { checkOwner, checkReader, findRun } from "./runs";
-import { declareSchedule } from "./schedules";
+import type { Declaration } from "./schedules";
 
 export type Body = (ctx: Context, ...args: unknown[]) => Promise<unknown>;
 type Start = Init<api.StartWorkflowExecutionRequest & api.SignalWithStartWorkflowExecutionRequest>;
@@ -100,8 +100,9 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     return this.join(client, id, runId, `${ID_REMEDY}. That run has got the signal`);
   }
 
-  async declareSchedule(client: Client): Promise<void> {
-    const [when, id] = [this.declared.schedule, `${this.queue}/${this.name}`];
-    if (when !== undefined) await declareSchedule(client, id, when, this.startFields(id, undefined, true), this.app.isStrict);
+  schedule(): Declaration | undefined {
+    const [when, scheduleId] = [this.declared.schedule, `${this.queue}/${this.name}`];
+    if (when === undefined) return undefined;
+    return { scheduleId, when, start: this.startFields(scheduleId, undefined, true), isStrict: this.app.isStrict };
   }
 }

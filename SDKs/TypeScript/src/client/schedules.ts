@@ -1,8 +1,10 @@
 // The schedules that functions declare.
 
 import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import { UsageError } from "../errors";
 import type { Duration } from "../options";
+import { PASSING_CODES } from "../wire/channel";
 import { duration } from "../wire/durations";
 import { FORMAT_HEADER } from "../wire/names";
 import type { Init } from "../wire/protobuf";
@@ -10,7 +12,15 @@ import type * as api from "../wire/schema";
 import { put } from "../wire/values";
 import { type Client, codeOf } from "./client";
 
+const RETRY_MILLISECONDS = 1_000;
 const ROLE_REMEDY = "serve the app once with the role application or operator";
+
+export interface Declaration {
+  scheduleId: string;
+  when: string | number;
+  start: Init<api.NewWorkflowExecutionInfo>;
+  isStrict: boolean;
+}
 
 function isDeclared(schedule: api.Schedule, declared: api.Payload): boolean {
   return Boolean(schedule.action.startWorkflow.memo.fields.schedule?.data.equals(declared.data));
@@ -43,16 +53,7 @@ function ambiguityOf(line: string, scheduleId: string): string | undefined {
 }
 
 /** An operator's changes stay until the declaration changes, and a pause stays even then. */
-export async function declareSchedule(
-  client: Client,
-  scheduleId: string,
-  when: string | number,
-  start: Init<api.NewWorkflowExecutionInfo>,
-  isStrict: boolean,
-): Promise<void> {
-  const ambiguity = ambiguityOf(String(when), scheduleId);
-  if (ambiguity && isStrict) throw new UsageError(ambiguity);
-  if (ambiguity) client.settings.logger.warn(ambiguity);
+async function declareSchedule(client: Client, { scheduleId, when, start, isStrict }: Declaration): Promise<void> {
   // Strictness is part of the declaration, so a rollback to 0.5.0 removes the header that would keep its workers out.
   const declared = put(isStrict ? `${when} (strict)` : String(when));
   const header = isStrict ? { fields: { [FORMAT_HEADER]: put(undefined) } } : undefined;
@@ -69,5 +70,59 @@ export async function declareSchedule(
     if (isDeclared(known, declared)) return;
     const { state, policies } = known;
     await client.ask("UpdateSchedule", { scheduleId, schedule: { ...schedule, state, policies }, requestId: randomUUID() });
+  }
+}
+
+/** Declares an app's schedules in the background. One group keeps them, and the others have work while that is down. */
+export class Declarations {
+  private readonly pending = new Set<string>();
+  private readonly all: Promise<unknown>;
+  private refusal: unknown;
+  private isDetached = false;
+
+  constructor(
+    private readonly client: Client,
+    schedules: Declaration[],
+  ) {
+    for (const { when, scheduleId, isStrict } of schedules) {
+      const ambiguity = ambiguityOf(String(when), scheduleId);
+      if (ambiguity && isStrict) throw new UsageError(ambiguity);
+      if (ambiguity) client.settings.logger.warn(ambiguity);
+      this.pending.add(scheduleId);
+    }
+    this.all = Promise.all(schedules.map((one) => this.declare(one).then(() => this.pending.delete(one.scheduleId))));
+  }
+
+  private async declare(declaration: Declaration): Promise<void> {
+    const [{ logger }, id] = [this.client.settings, declaration.scheduleId];
+    for (;;) {
+      try {
+        return await declareSchedule(this.client, declaration);
+      } catch (error) {
+        if (this.client.channel.isClosed) return;
+        if (!PASSING_CODES.includes(codeOf(error))) {
+          this.refusal ??= error;
+          if (this.isDetached) logger.error(`the schedule ${id} is refused: ${error}. Correct it, and serve the app again`);
+          return;
+        }
+        logger.warn(`cannot declare the schedule ${id}, and tries again: ${error}`);
+      }
+      await sleep(RETRY_MILLISECONDS, undefined, { ref: false });
+    }
+  }
+
+  /** Throws a refusal that comes within this time. */
+  async wait(milliseconds: number): Promise<void> {
+    await new Promise((resolve) => {
+      const timer = setTimeout(resolve, milliseconds);
+      this.all.then(resolve).then(() => clearTimeout(timer));
+    });
+    if (this.refusal) throw this.refusal;
+  }
+
+  detach(): void {
+    this.isDetached = true;
+    const ids = [...this.pending].join(", ");
+    if (ids) this.client.settings.logger.warn(`the app serves, and declares the schedules ${ids} once the cluster answers`);
   }
 }

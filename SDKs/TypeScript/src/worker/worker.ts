@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, CONNECT_MILLISECONDS } from "../client/client";
 import type { Definition } from "../client/definition";
+import { Declarations } from "../client/schedules";
 import { ignore, UsageError } from "../errors";
 import type { ServeOptions } from "../options";
 import type { Host } from "../replay/host";
@@ -22,6 +23,8 @@ export const SERVE_OPTIONS = [...CONNECT_OPTIONS, "queues", "slots", "cache", "g
 const TICK_MILLISECONDS = 100;
 // How often a worker asks for the limits of its namespace.
 const LIMITS_MILLISECONDS = 30_000;
+// How long a start waits for its schedules: before it polls, so that a refused app usually takes no work, and then while it serves.
+const [DECLARE_MILLISECONDS_BEFORE, DECLARE_MILLISECONDS_AFTER] = [500, 4_500];
 // The server gives the tasks of a run with history format 2 only to workers whose key ends so.
 const FORMAT_SUFFIX = "/raftoral-2";
 
@@ -87,9 +90,12 @@ export class Worker implements Host {
     this.logger.error(`the run ${JSON.stringify(workflowId)} waits for a fix:`, error);
   }
 
-  async start(): Promise<void> {
+  /** Calls `serves` before the first step can begin. */
+  async start(serves: () => void): Promise<void> {
     if (this.app.onMaxAttempts === "pause") await this.client.requirePauses(`the app '${this.app.queue}'`, CONNECT_MILLISECONDS);
-    if (this.isDeployed) for (const definition of this.app.definitions.values()) await definition.declareSchedule(this.client);
+    const schedules = this.isDeployed ? [...this.app.definitions.values()].flatMap((one) => one.schedule() ?? []) : [];
+    const declarations = new Declarations(this.client, schedules);
+    await declarations.wait(DECLARE_MILLISECONDS_BEFORE);
     const taker = { take: this.runs.take.bind(this.runs), poll: () => this.poll() };
     this.steps.start(this.queues);
     for (const queue of [{ name: this.app.queue }, ...(this.runs.cache.countMax ? [this.stickyQueue] : [])]) {
@@ -100,7 +106,15 @@ export class Worker implements Host {
       setInterval(() => this.tick(), TICK_MILLISECONDS),
       setInterval(() => this.client.learnLimits(), LIMITS_MILLISECONDS),
     ];
+    serves();
     this.tick();
+    try {
+      await declarations.wait(DECLARE_MILLISECONDS_AFTER);
+    } catch (error) {
+      await this.stop();
+      throw error;
+    }
+    declarations.detach();
   }
 
   private tick(): void {

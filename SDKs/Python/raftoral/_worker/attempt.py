@@ -7,12 +7,14 @@ from typing import Any, NoReturn, Protocol
 from .._errors import UsageError
 from .._replay.operations import Step
 from .._wire import schema as pb
+from .lease import PAUSE_ENTRY
 
 
 class _Execution(Protocol):
     step: Step
     task: pb.PollActivityTaskQueueResponse
     unknown_key: UsageError | None
+    knows_abortion: bool
 
     @property
     def abortion(self) -> str | None: ...
@@ -38,7 +40,7 @@ class Attempt:
         """A bug must neither start a compensation nor skip one. So these steps pause, even if they catch the error."""
         error = UsageError(message)
         step = self._execution.step
-        chooses_pause = "RaftoralOnMaxAttempts:pause" in self._execution.task.retry_policy.non_retryable_error_types
+        chooses_pause = PAUSE_ENTRY in self._execution.task.retry_policy.non_retryable_error_types
         if step.compensation or step.is_bound or chooses_pause or step.run.rules.is_strict:
             self._execution.unknown_key = error
         raise error
@@ -74,7 +76,9 @@ class Attempt:
     @property
     def is_aborted(self) -> bool:
         """A long body in a thread should then raise an exception. An async body is cancelled."""
-        return self._execution.abortion is not None
+        if self._execution.abortion:
+            self._execution.knows_abortion = True
+        return self._execution.knows_abortion
 
     def emit(self, value: object) -> None:
         """Adds a value to the run's stream, without waiting. Any thread may call it."""

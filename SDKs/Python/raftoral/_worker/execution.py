@@ -65,6 +65,8 @@ class Execution:
     # When the body or a middleware began.
     began: float | None = None
     abandon_at = math.inf
+    # Then a late result may be that of half the work.
+    knows_abortion = False
     is_in_body = has_returned = is_reported = is_delivered = False
 
     def __init__(self, pool: Pool, lease: Lease) -> None:
@@ -94,6 +96,11 @@ class Execution:
             report = await self.outcome()
             if self.emitter:
                 await self.emitter.finish()
+            if self.is_reported and isinstance(report, reports.Completed):
+                # The first report may have paused the step, and a late result answers that pause.
+                while not self.is_delivered:
+                    await asyncio.sleep(0.1)
+                self.is_reported = self.is_delivered = False
             self.report(report)
         finally:
             self.runner = None
@@ -105,6 +112,7 @@ class Execution:
         # A task that has been under way for long may belong to another worker by now.
         while not self.abortion and self.loop.time() - self.lease.confirmed > self.lease.seconds * 2 / 3:
             await asyncio.sleep(0.02)
+        self.obey_server()
         if self.abortion:
             return self.aborted(self.abortion)
         current.set(attempt := Attempt(self))
@@ -125,7 +133,7 @@ class Execution:
         self.has_returned = True
         if self.unknown_key:
             return reports.pause("UnknownKey", f"{self.unknown_key}. {_KEY_REMEDY}")
-        if self.abortion and (error is not None or self.is_reported):
+        if self.abortion and (error is not None or self.is_reported and (self.knows_abortion or not self.lease.is_last())):
             return self.aborted(self.abortion)
         if error is None:
             return await reports.of_result(self.pool.client, self.step, result)
@@ -155,7 +163,9 @@ class Execution:
         task = asyncio.ensure_future(result)
         if self.abortion:
             task.cancel()
-        return await task
+        result = await task
+        self.knows_abortion |= self.abortion is not None
+        return result
 
     def aborted(self, reason: Abortion) -> reports.Report:
         if reason == "cancelled":
@@ -173,7 +183,7 @@ class Execution:
         # An attempt that is abandoned has a thread, which may be just about to begin.
         if self.began is None and not self.is_in_body and isinstance(report, reports.Failed):
             report.failure.source = reports.UNBEGUN_SOURCE
-        reports.Delivery(self.lease, report, self.delivered).send()
+        reports.Delivery(self.lease, report, self.delivered, self.emitter.sequence if self.emitter else 0).send()
 
     def delivered(self, report: reports.Report, error: CallError | None) -> None:
         self.is_delivered = True
@@ -199,23 +209,32 @@ class Execution:
             return
         self.abortion = reason
         if self.runner and self.is_in_body:
+            self.knows_abortion |= not self.step.needs_thread()
             self.runner.cancel()
         elif not self.runner and not self.is_reported:
             # Its slot or its history may come only after the worker has gone.
             self.report(self.aborted(reason))
             self.pool.vacate(self)
 
+    def obey_server(self) -> None:
+        if self.lease.is_cancelled:
+            self.abort("cancelled")
+        elif self.lease.is_void or self.lease.is_reset:
+            self.abort("lost")
+
     def tick(self, now: float, is_starved: bool) -> None:
         """A starved event loop cannot tell whether a lease has ended, unless the server says so."""
         if self.is_delivered:
             return
+        self.obey_server()
         if not self.has_returned and not self.is_reported:
             self.check_timeout(now)
-            if now - max(self.lease.confirmed, 0 if self.is_in_body else self.arrived) > self.lease.seconds and not is_starved:
+            silence = now - max(self.lease.confirmed, 0 if self.is_in_body else self.arrived)
+            if silence > self.lease.seconds and not is_starved and not self.lease.outlasts_silence(now):
                 self.abort("lost")
             if now > self.abandon_at:
                 self.report(self.aborted("shutdown"))
-        self.lease.renew_if_due(now, self.abort)
+        self.lease.renew_if_due(now)
 
     def check_timeout(self, now: float) -> None:
         span = self.task.start_to_close_timeout

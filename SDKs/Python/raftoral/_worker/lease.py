@@ -1,46 +1,43 @@
 """The lease of one attempt, which heartbeats renew."""
 
-import functools
-from collections.abc import Callable
-from typing import Literal
-
 from .._client.client import Client
 from .._errors import CallError
 from .._wire import schema as pb
+from .heartbeats import Heartbeats
 
-Abort = Callable[[Literal["cancelled", "lost"]], None]
+# For this long, attempts continue without a lease after a cluster has announced a planned switch.
+SWITCH_SECONDS_MAX = 600
+PAUSE_ENTRY = "RaftoralOnMaxAttempts:pause"
 
 
-class Lease:
-    is_renewing = False
-    # The server has said that it no longer knows the attempt.
-    is_void = False
+class Lease(Heartbeats):
+    # What the answers to heartbeats have asked for.
+    is_cancelled = is_reset = False
 
     def __init__(self, client: Client, task: pb.PollActivityTaskQueueResponse, sent: float, default_seconds: float) -> None:
         self.client, self.task = client, task
         span = task.heartbeat_timeout
-        self.seconds = span.seconds + span.nanos / 1e9 or default_seconds
-        # The lease has begun no earlier than this.
-        self.confirmed = sent
+        super().__init__(client.channel, span.seconds + span.nanos / 1e9 or default_seconds, sent)
 
     def heartbeat(self) -> bytes:
         return pb.RecordActivityTaskHeartbeatRequest(
             task_token=self.task.task_token, namespace=self.client.settings.namespace, identity=self.client.identity
         ).SerializeToString()
 
-    def renew_if_due(self, now: float, abort: Abort) -> None:
-        if now - self.confirmed >= self.seconds / 3 and not self.is_renewing and not self.is_void:
-            self.is_renewing = True
-            renewed = functools.partial(self.renewed, now, abort)
-            self.client.channel.send(pb.RecordActivityTaskHeartbeat, self.heartbeat(), renewed, self.seconds / 3, 0)
+    def renewed(self, sent: float, error: CallError | None, answer: pb.RecordActivityTaskHeartbeatResponse) -> None:
+        super().renewed(sent, error, answer)
+        if not error:
+            self.is_cancelled |= answer.cancel_requested
+            self.is_reset |= answer.activity_reset
 
-    def renewed(self, sent: float, abort: Abort, error: CallError | None, answer: pb.RecordActivityTaskHeartbeatResponse) -> None:
-        self.is_renewing = False
-        if error:
-            self.is_void = error.code in ("NOT_FOUND", "INVALID_ARGUMENT")
-        else:
-            self.confirmed = max(self.confirmed, sent)
-            if answer.cancel_requested:
-                abort("cancelled")
-        if self.is_void or not error and answer.activity_reset:
-            abort("lost")
+    def is_last(self) -> bool:
+        """An operator's retry grants all attempts again, and their numbers continue."""
+        count = self.task.retry_policy.maximum_attempts
+        return count > 0 and self.task.attempt % count == 0
+
+    def outlasts_silence(self, now: float) -> bool:
+        """Whether the attempt may continue without answers, because neither a retry nor a compensation takes its place."""
+        if self.is_last() and PAUSE_ENTRY in self.task.retry_policy.non_retryable_error_types and self.client.limits.pauses_steps:
+            return True
+        # The groups stop one after the other, so this attempt's group may have answered after the announcement.
+        return self.channel.switch_announced > self.confirmed - self.seconds and now - self.confirmed < SWITCH_SECONDS_MAX

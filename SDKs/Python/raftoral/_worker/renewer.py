@@ -1,35 +1,28 @@
 """The child process of a `Keeper`. It reads lines of JSON, and sends heartbeats for as long as its worker shows signs of life."""
 
 import asyncio
-import dataclasses
-import functools
 import json
 import os
 import sys
 import threading
 from typing import Any
 
-from .._errors import CallError
-from .._wire import schema as pb
 from .._wire.channel import Channel
 from .._wire.settings import Settings
+from .heartbeats import Heartbeats
 
 # A worker whose event loop has been silent for so many of its app's leases is frozen, and others must take over.
 SILENT_LEASE_COUNT_MAX = 6
 _TICK_SECONDS = 0.1
 
 
-@dataclasses.dataclass
-class _Lease:
-    heartbeat: bytes
-    seconds: float
-    confirmed: float
-    is_busy: bool = False
+class _Lease(Heartbeats):
+    def __init__(self, channel: Channel, request: bytes, seconds: float, confirmed: float) -> None:
+        super().__init__(channel, seconds, confirmed)
+        self.request = request
 
-    def renewed(self, sent: float, error: CallError | None, _: object) -> None:
-        self.is_busy = error is not None and error.code in ("NOT_FOUND", "INVALID_ARGUMENT")
-        if not error:
-            self.confirmed = sent
+    def heartbeat(self) -> bytes:
+        return self.request
 
 
 class _Renewer:
@@ -53,7 +46,7 @@ class _Renewer:
             case ["pulse", token]:
                 self.channel.peers.token = self.channel.settings.token = token
             case ["keep", key, heartbeat, seconds, offset]:
-                self.leases[key] = _Lease(bytes.fromhex(heartbeat), seconds, self.heard + offset)
+                self.leases[key] = _Lease(self.channel, bytes.fromhex(heartbeat), seconds, self.heard + offset)
             case ["drop", key]:
                 self.leases.pop(key, None)
             case ["clear"]:
@@ -61,10 +54,8 @@ class _Renewer:
 
     def renew(self, now: float) -> None:
         for lease in self.leases.values() if now - self.heard < self.patience else ():
-            if not lease.is_busy and now - lease.confirmed >= lease.seconds / 4:
-                lease.is_busy = True
-                renewed = functools.partial(lease.renewed, now)
-                self.channel.send(pb.RecordActivityTaskHeartbeat, lease.heartbeat, renewed, lease.seconds / 3, 0)
+            if not lease.is_void:
+                lease.renew_if_due(now, 1 / 4)
 
 
 async def _serve(first_line: bytes) -> None:

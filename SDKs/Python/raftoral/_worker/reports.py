@@ -13,7 +13,9 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.channel import PASSING_CODES
 from .._wire.failures import new_failure
+from .._wire.names import BATCH_COUNT_MARK
 from .._wire.pool import Method
+from .._wire.uplink import SMALL_BYTE_COUNT_MAX
 from .lease import Lease
 
 Completed = pb.RespondActivityTaskCompletedRequest
@@ -25,6 +27,10 @@ Report = Completed | Failed | Cancelled
 UNBEGUN_SOURCE = "raftoral/not-begun"
 # A report is given up once its call has failed so often while heartbeats succeeded. An outage explains 2: at its start and end.
 REFUSAL_COUNT_MAX = 3
+# A slow cluster gives these codes while it answers heartbeats from memory. So does a proxy that drops large requests, and so
+# a large report is given up after this many calls, each of which is retried for the connection's `timeout`.
+_BUSY_CODES = {"DEADLINE_EXCEEDED", "UNAVAILABLE", "RESOURCE_EXHAUSTED"}
+BUSY_COUNT_MAX = 30
 # The waits before a codec is asked again. It may depend on a service for its keys.
 CODEC_RETRY_SECONDS = (0.1, 0.5, 2.5)
 _RESEND_SECONDS = 0.5
@@ -112,34 +118,39 @@ async def of_error(client: Client, step: Step, error: BaseException) -> Report:
 
 
 class Delivery:
-    """Sends a report until the server has it or has ended the attempt, however long an outage lasts."""
+    """Sends a report until the server has it or refuses it, however long an outage lasts. It needs no lease."""
 
-    refusal_count = 0
+    refusal_count = busy_count = 0
     is_substitute = False
 
-    def __init__(self, lease: Lease, report: Report, ended: Callable[[Report, CallError | None], None]) -> None:
+    def __init__(self, lease: Lease, report: Report, ended: Callable[[Report, CallError | None], None], batch_count: int) -> None:
         self.lease, self.report, self.ended = lease, report, ended
-        self.confirmed = lease.confirmed
+        self.batch_count, self.heard = batch_count, lease.answered
 
     def send(self) -> None:
         report, client = self.report, self.lease.client
         report.task_token = self.lease.task.task_token
         report.namespace = client.settings.namespace
         report.identity = client.identity
+        if self.batch_count and isinstance(report, Completed):
+            report.identity += f"{BATCH_COUNT_MARK}{self.batch_count}"
         client.channel.send(_METHODS[type(report)], report.SerializeToString(), self.answered)
 
     def answered(self, error: CallError | None, _: object) -> None:
         lease, channel = self.lease, self.lease.client.channel
-        if not error or error.code == "NOT_FOUND" or lease.is_void or channel.is_closed:
+        if not error or error.code == "NOT_FOUND" or channel.is_closed:
             return self.ended(self.report, error)
-        self.refusal_count += lease.confirmed > self.confirmed
-        self.confirmed = lease.confirmed
-        if (error.code in PASSING_CODES or error.code == "UNAUTHENTICATED") and self.refusal_count < REFUSAL_COUNT_MAX:
+        if lease.answered > self.heard:
+            self.heard = lease.answered
+            self.refusal_count += error.code not in _BUSY_CODES
+            self.busy_count += self.report.ByteSize() > SMALL_BYTE_COUNT_MAX
+        is_passing = error.code in PASSING_CODES or error.code == "UNAUTHENTICATED"
+        if is_passing and self.refusal_count < REFUSAL_COUNT_MAX and self.busy_count < BUSY_COUNT_MAX:
             channel.loop.call_later(_RESEND_SECONDS, self.send)
             return None
         if self.is_substitute or isinstance(self.report, Cancelled):
             return self.ended(self.report, error)
         self.report = _shortened(self.report, error) if isinstance(self.report, Failed) else _unstorable(error)
         self.is_substitute = True
-        self.refusal_count = 0
+        self.refusal_count = self.busy_count = 0
         self.send()

@@ -18,7 +18,7 @@ const [LABEL, CONTENT] = [STREAM_SIGNAL, "json/plain"].map(labelled);
 
 export class Emitter {
   private readonly batches: { values: string[]; byteCount: number }[] = [];
-  private sequence = 0;
+  sequence = 0;
   private isTruncated = false;
   private isFinished = false;
   private hurry = ignore;

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../client/client";
-import { Cancelled, UsageError } from "../errors";
+import { Cancelled, ignore, UsageError } from "../errors";
 import type { ServeOptions } from "../options";
 import { PAUSE_SOURCE } from "../replay/events";
 import type { Step } from "../replay/operations";
@@ -57,7 +57,13 @@ export class Execution {
   hasEnded = false;
   private step?: Step;
   private ownController?: AbortController;
+  /** The body has taken its signal, so a late result may be that of half the work. */
+  private mayKnowAbortion = false;
   private emitter?: Emitter;
+  /** The body has emitted a value after the end of its attempt. */
+  private hasDroppedValue = false;
+  /** Until it has returned within its attempt. */
+  private body?: Promise<unknown>;
   /** Ends the wait for the body. */
   private abandon?: () => void;
   private abandonAt = Infinity;
@@ -89,7 +95,7 @@ export class Execution {
     if (outcome.failure && this.began === undefined) outcome.failure.source = UNBEGUN_SOURCE;
     try {
       if (this.emitter) await this.emitter.finish();
-      const { failure } = await deliver(this.lease, outcome, this.step);
+      const { failure } = await deliver(this.lease, outcome, this.step, this.emitter?.sequence);
       if (failure?.source === PAUSE_SOURCE) {
         const { workflowExecution, activityId } = this.task;
         this.worker.report(workflowExecution.workflowId, new UsageError(`${activityId} pauses: ${failure.message}`));
@@ -97,6 +103,14 @@ export class Execution {
     } catch (error) {
       if (!this.abortion) this.worker.client.settings.logger.warn(`the outcome of ${this.lease} may not be recorded: ${error}`);
     }
+    if (this.step && this.body && this.lease.isLast()) this.deliverLate(this.step, this.body).catch(ignore);
+  }
+
+  /** The first report may have paused the step, and a late result answers that pause. */
+  private async deliverLate(step: Step, body: Promise<unknown>): Promise<void> {
+    const outcome = await this.packed(step, await body);
+    const batchCount = (this.emitter?.sequence ?? 0) + Number(this.hasDroppedValue);
+    if (outcome.result && !this.unknownKey && !this.mayKnowAbortion) await deliver(this.lease, outcome, step, batchCount);
   }
 
   /** None after an abortion, because the slot or the history may come only after the worker has gone. */
@@ -127,17 +141,25 @@ export class Execution {
     try {
       value = await new Promise((resolve, reject) => {
         this.abandon = reject;
-        step.enter(() => this.callBody(step)).then(resolve, reject);
+        this.body = step.enter(() => this.callBody(step));
+        this.body.then(resolve, reject);
       });
     } catch (error) {
       if (this.abortion) return this.aborted();
       logger.warn(`${lease} has failed:`, error);
       return { failure: newFailure(error, step.run.rules) };
     }
+    this.body = undefined;
+    return this.packed(step, value);
+  }
+
+  private packed(step: Step, value: unknown): Outcome | Promise<Outcome> {
+    const { logger } = this.lease.client.settings;
     try {
       // Nobody reads the result of a compensation.
       const result = step.run.rules.pack([step.isCompensation ? undefined : value], `the result of ${step.name}`, logger);
-      return { result: step.schema ? await this.judge(step, result) : result };
+      if (!step.schema) return { result };
+      return Promise.resolve(this.judge(step, result)).then((result) => ({ result }), unstorable);
     } catch (error) {
       return unstorable(error);
     }
@@ -168,37 +190,42 @@ export class Execution {
   }
 
   controller(): AbortController {
+    this.mayKnowAbortion = true;
     this.ownController ??= new AbortController();
     return this.ownController;
   }
 
   emit(value: unknown): void {
+    this.hasDroppedValue ||= this.hasEnded;
     if (this.hasEnded) return;
     this.emitter ??= new Emitter(this.worker.client, this.task, () => this.abortion !== undefined);
     this.emitter.add(toJson(value));
   }
 
-  abort(reason: keyof typeof REASONS): void {
+  abort(reason: keyof typeof REASONS, awaitsBody = false): void {
     // A cancelled or bound body may still act, so a compensation has to wait for its end or for its lease.
     const isBound = this.step?.isBound && !this.lease.isVoid;
-    const mustWait = isBound || reason === "cancelled" || (reason === "shutdown" && this.abortion === "cancelled");
+    const mustWait = awaitsBody || isBound || reason === "cancelled" || (reason === "shutdown" && this.abortion === "cancelled");
     if (!mustWait) this.abandonAt = Math.min(this.abandonAt, performance.now() + ABORT_MILLISECONDS);
     if (this.abortion) return;
     this.abortion = reason;
     this.stopWaiting?.();
     if (this.hasEnded) return;
     // The body's listeners see its own stores, and not those of whoever has closed the worker.
-    this.step?.enter(() => this.controller().abort(new Cancelled(REASONS[reason])));
+    this.ownController ??= new AbortController();
+    this.step?.enter(() => this.ownController?.abort(new Cancelled(REASONS[reason])));
   }
 
   tick(now: number): void {
     const { lease } = this;
     if (!this.hasEnded) {
       this.checkTimeout(now);
-      if (now - Math.max(lease.confirmed, this.abandon ? 0 : this.arrived) > lease.milliseconds) this.abort("lost");
+      const silence = now - Math.max(lease.confirmed, this.abandon ? 0 : this.arrived);
+      // No report gets through now. Once one does, the result of a last attempt is worth more than its abortion.
+      if (silence > lease.milliseconds && !lease.outlastsSilence(now)) this.abort("lost", lease.isLast());
       if (now > this.abandonAt) this.abandon?.();
     }
-    if (lease.isDue(now)) lease.renew(now, (reason) => this.abort(reason));
+    if (lease.tick(now)) lease.renew(now, (reason) => this.abort(reason));
   }
 
   private checkTimeout(now: number): void {

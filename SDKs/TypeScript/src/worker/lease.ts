@@ -1,12 +1,25 @@
-// The lease of one attempt, which heartbeats renew.
+// The lease of one attempt, which heartbeats renew. One that gets no answer is sent again through the next node, and any
+// answer counts.
 
 import { type Client, codeOf } from "../client/client";
 import type { PollActivityTaskQueueResponse } from "../wire/schema";
 
+// A node has a sixth of the lease for its answer, and at least this time.
+const ANSWER_MILLISECONDS_MIN = 500;
+// A longer tick counts as this, because a blocked event loop says nothing about the node.
+const TICK_MILLISECONDS_MAX = 200;
+// For this long, attempts continue without a lease after a cluster has announced a planned switch.
+const SWITCH_MILLISECONDS_MAX = 600_000;
+const PAUSE_ENTRY = "RaftoralOnMaxAttempts:pause";
+const HEARTBEAT = "RecordActivityTaskHeartbeat";
+
 export class Lease {
   /** The server has said that it no longer knows the attempt. */
   isVoid = false;
-  private isRenewing = false;
+  /** As `confirmed`, but it also counts the heartbeats that found the lease void. */
+  answered = this.confirmed;
+  /** The newest heartbeat, while it is open. */
+  private open?: { turn: number; ticked: number; waited: number };
 
   /** The lease has begun no earlier than `confirmed`. */
   constructor(
@@ -20,22 +33,49 @@ export class Lease {
     return `attempt ${this.task.attempt} of ${this.task.activityId} in ${JSON.stringify(this.task.workflowExecution.workflowId)}`;
   }
 
-  isDue(now: number): boolean {
-    return now - this.confirmed >= this.milliseconds / 3 && !this.isRenewing && !this.isVoid;
+  /** An operator's retry grants all attempts again, and their numbers continue. */
+  isLast(): boolean {
+    const count = this.task.retryPolicy.maximumAttempts;
+    return count > 0 && this.task.attempt % count === 0;
+  }
+
+  /** Whether the attempt may continue without answers, because neither a retry nor a compensation takes its place. */
+  outlastsSilence(now: number): boolean {
+    const { channel, limits } = this.client;
+    if (this.isLast() && this.task.retryPolicy.nonRetryableErrorTypes.includes(PAUSE_ENTRY) && limits.pausesSteps) return true;
+    // The groups stop one after the other, so this attempt's group may have answered after the announcement.
+    return channel.switchAnnounced > this.confirmed - this.milliseconds && now - this.confirmed < SWITCH_MILLISECONDS_MAX;
+  }
+
+  /** Returns whether a heartbeat is due. */
+  tick(now: number): boolean {
+    const { open } = this;
+    if (now - this.answered < this.milliseconds / 3) return false;
+    if (!open) return true;
+    open.waited += Math.min(now - open.ticked, TICK_MILLISECONDS_MAX);
+    open.ticked = now;
+    return open.waited >= Math.max(this.milliseconds / 6, ANSWER_MILLISECONDS_MIN);
   }
 
   async renew(now: number, abort: (reason: "cancelled" | "lost") => void): Promise<void> {
-    this.isRenewing = true;
+    const { channel } = this.client;
+    if (this.open) channel.leave(this.open.turn);
+    const options = { timeout: (this.milliseconds * 2) / 3, patience: 0, isPaced: false };
+    const call = channel.send(HEARTBEAT, this.client.encode(HEARTBEAT, { taskToken: this.task.taskToken }), options);
+    const own = { turn: channel.turn, ticked: now, waited: 0 };
+    this.open = own;
     try {
-      const options = { timeout: this.milliseconds / 3, patience: 0 };
-      const answer = await this.client.ask("RecordActivityTaskHeartbeat", { taskToken: this.task.taskToken }, options);
-      this.confirmed = now;
+      const answer = await call;
+      this.confirmed = Math.max(this.confirmed, now);
+      if (now > this.answered) [this.answered, this.isVoid] = [now, false];
       if (answer.cancelRequested) abort("cancelled");
       if (answer.activityReset) abort("lost");
     } catch (error) {
-      this.isVoid = ["NOT_FOUND", "INVALID_ARGUMENT"].includes(codeOf(error));
-      if (this.isVoid) abort("lost");
+      if (now > this.answered && ["NOT_FOUND", "INVALID_ARGUMENT"].includes(codeOf(error))) {
+        [this.answered, this.isVoid] = [now, true];
+        abort("lost");
+      }
     }
-    this.isRenewing = false;
+    if (this.open === own) this.open = undefined;
   }
 }

@@ -7,14 +7,20 @@ import { PAUSE_SOURCE } from "../replay/events";
 import type { Step } from "../replay/operations";
 import { PASSING_CODES } from "../wire/channel";
 import { newFailure } from "../wire/failures";
+import { BATCH_COUNT_MARK } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import type { Failure, Payloads } from "../wire/schema";
+import { SMALL_BYTE_COUNT_MAX } from "../wire/uplink";
 import type { Lease } from "./lease";
 
 /** The server does not count an attempt whose failure has this source. */
 export const UNBEGUN_SOURCE = "raftoral/not-begun";
 // A report is given up once its call has failed so often while heartbeats succeeded. An outage explains 2: at its start and end.
 const REFUSAL_COUNT_MAX = 3;
+// A slow cluster gives these codes while it answers heartbeats from memory. So does a proxy that drops large requests, and so
+// a large report is given up after this many calls, each of which is retried for the connection's `timeout`.
+const BUSY_CODES = ["DEADLINE_EXCEEDED", "UNAVAILABLE", "RESOURCE_EXHAUSTED"];
+const BUSY_COUNT_MAX = 30;
 // The waits before a codec is asked again. It may depend on a service for its keys.
 const CODEC_RETRY_MILLISECONDS = [100, 500, 2_500];
 const RESEND_MILLISECONDS = 500;
@@ -69,15 +75,17 @@ function admit({ client }: Lease, step: Step, result: Payloads, byteCount: numbe
 }
 
 function isOver(lease: Lease, error: unknown): boolean {
-  return codeOf(error) === "NOT_FOUND" || lease.isVoid || lease.client.channel.isClosed;
+  return codeOf(error) === "NOT_FOUND" || lease.client.channel.isClosed;
 }
 
-/** Tries until the server has the outcome, has ended the attempt or refuses the outcome, however long an outage lasts. */
-async function send(lease: Lease, outcome: Outcome, step?: Step): Promise<Outcome> {
+/** Tries until the server has the outcome or refuses it, however long an outage lasts. It needs no lease. */
+async function send(lease: Lease, outcome: Outcome, step?: Step, batchCount = 0): Promise<Outcome> {
   const { client, task } = lease;
   const { result, failure } = outcome;
   const name = result ? "RespondActivityTaskCompleted" : failure ? "RespondActivityTaskFailed" : "RespondActivityTaskCanceled";
-  let data = client.encode(name, { taskToken: task.taskToken, result, failure });
+  const identity = result && batchCount && client.identity + BATCH_COUNT_MARK + batchCount;
+  const sender = identity ? client.encode(name, { namespace: client.settings.namespace, identity }, Buffer.of()) : undefined;
+  let data = client.encode(name, { taskToken: task.taskToken, result, failure }, sender);
   if (client.settings.codec) data = await sealed(lease, name, data);
   if (result && step && admit(lease, step, result, data.length)) {
     // An operator may have raised the limit.
@@ -85,23 +93,26 @@ async function send(lease: Lease, outcome: Outcome, step?: Step): Promise<Outcom
     const refusal = admit(lease, step, result, data.length);
     if (refusal) throw refusal;
   }
-  for (let refusalCount = 0, confirmed = lease.confirmed; ; ) {
+  for (let refusalCount = 0, busyCount = 0, heard = lease.answered; ; ) {
     try {
       await client.channel.send(name, data);
       return outcome;
     } catch (error) {
-      refusalCount += Number(lease.confirmed > confirmed);
-      confirmed = lease.confirmed;
+      if (lease.answered > heard) {
+        heard = lease.answered;
+        refusalCount += Number(!BUSY_CODES.includes(codeOf(error)));
+        busyCount += Number(data.length > SMALL_BYTE_COUNT_MAX);
+      }
       const isPassing = PASSING_CODES.includes(codeOf(error)) || codeOf(error) === "UNAUTHENTICATED";
-      if (!isPassing || refusalCount >= REFUSAL_COUNT_MAX || isOver(lease, error)) throw error;
+      if (!isPassing || refusalCount >= REFUSAL_COUNT_MAX || busyCount >= BUSY_COUNT_MAX || isOver(lease, error)) throw error;
       await sleep(RESEND_MILLISECONDS);
     }
   }
 }
 
 /** Returns what the server has got: the outcome, or a short failure in its place. */
-export function deliver(lease: Lease, outcome: Outcome, step?: Step): Promise<Outcome> {
-  return send(lease, outcome, step).catch((error: unknown) => {
+export function deliver(lease: Lease, outcome: Outcome, step?: Step, batchCount = 0): Promise<Outcome> {
+  return send(lease, outcome, step, batchCount).catch((error: unknown) => {
     if (isOver(lease, error) || !(outcome.result || outcome.failure)) throw error;
     return send(lease, outcome.failure ? shortened(outcome.failure, error) : unstorable(error));
   });

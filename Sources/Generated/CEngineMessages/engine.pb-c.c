@@ -412,6 +412,96 @@ void   raftoral__engine__machine_state__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__machine_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__rewind__init
+                     (Raftoral__Engine__Rewind         *message)
+{
+  static const Raftoral__Engine__Rewind init_value = RAFTORAL__ENGINE__REWIND__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__rewind__get_packed_size
+                     (const Raftoral__Engine__Rewind *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__rewind__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__rewind__pack
+                     (const Raftoral__Engine__Rewind *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__rewind__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__rewind__pack_to_buffer
+                     (const Raftoral__Engine__Rewind *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__rewind__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__Rewind *
+       raftoral__engine__rewind__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__Rewind *)
+     protobuf_c_message_unpack (&raftoral__engine__rewind__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__rewind__free_unpacked
+                     (Raftoral__Engine__Rewind *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__rewind__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__time_jump__init
+                     (Raftoral__Engine__TimeJump         *message)
+{
+  static const Raftoral__Engine__TimeJump init_value = RAFTORAL__ENGINE__TIME_JUMP__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__time_jump__get_packed_size
+                     (const Raftoral__Engine__TimeJump *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__time_jump__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__time_jump__pack
+                     (const Raftoral__Engine__TimeJump *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__time_jump__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__time_jump__pack_to_buffer
+                     (const Raftoral__Engine__TimeJump *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__time_jump__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__TimeJump *
+       raftoral__engine__time_jump__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__TimeJump *)
+     protobuf_c_message_unpack (&raftoral__engine__time_jump__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__time_jump__free_unpacked
+                     (Raftoral__Engine__TimeJump *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__time_jump__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__registered_code__init
                      (Raftoral__Engine__RegisteredCode         *message)
 {
@@ -3776,6 +3866,51 @@ void   raftoral__engine__advance_execution__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &raftoral__engine__advance_execution__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__presence__init
+                     (Raftoral__Engine__Presence         *message)
+{
+  static const Raftoral__Engine__Presence init_value = RAFTORAL__ENGINE__PRESENCE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__presence__get_packed_size
+                     (const Raftoral__Engine__Presence *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__presence__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__presence__pack
+                     (const Raftoral__Engine__Presence *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__presence__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__presence__pack_to_buffer
+                     (const Raftoral__Engine__Presence *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__presence__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__Presence *
+       raftoral__engine__presence__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__Presence *)
+     protobuf_c_message_unpack (&raftoral__engine__presence__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__presence__free_unpacked
+                     (Raftoral__Engine__Presence *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__presence__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__engine__change_search_attributes__added_entry__init
@@ -7295,7 +7430,7 @@ const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor =
   (ProtobufCMessageInit) raftoral__engine__announce_query__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[13] =
+static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[16] =
 {
   {
     "level",
@@ -7453,23 +7588,62 @@ static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "jumps",
+    570,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__MachineState, n_jumps),
+    offsetof(Raftoral__Engine__MachineState, jumps),
+    &raftoral__engine__time_jump__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "jump_notice_milliseconds",
+    571,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MachineState, jump_notice_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "skipped_count",
+    572,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MachineState, skipped_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__machine_state__field_indices_by_name[] = {
   12,   /* field[12] = catalog */
   9,   /* field[9] = closed_group_ids */
   10,   /* field[10] = doubted_index */
   1,   /* field[1] = highest_namespace */
+  14,   /* field[14] = jump_notice_milliseconds */
+  13,   /* field[13] = jumps */
   6,   /* field[6] = lacks_default */
   0,   /* field[0] = level */
   8,   /* field[8] = log_milliseconds */
   2,   /* field[2] = newest_forgotten */
   5,   /* field[5] = origins */
   3,   /* field[3] = rewound_index */
+  15,   /* field[15] = skipped_count */
   4,   /* field[4] = split */
   11,   /* field[11] = stopped_milliseconds */
   7,   /* field[7] = watermark_milliseconds */
 };
-static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[6 + 1] =
+static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[7 + 1] =
 {
   { 1, 0 },
   { 4, 1 },
@@ -7477,7 +7651,8 @@ static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[6 
   { 310, 7 },
   { 403, 10 },
   { 540, 12 },
-  { 0, 13 }
+  { 570, 13 },
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
 {
@@ -7487,11 +7662,113 @@ const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
   "Raftoral__Engine__MachineState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MachineState),
-  13,
+  16,
   raftoral__engine__machine_state__field_descriptors,
   raftoral__engine__machine_state__field_indices_by_name,
-  6,  raftoral__engine__machine_state__number_ranges,
+  7,  raftoral__engine__machine_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__machine_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__rewind__field_descriptors[2] =
+{
+  {
+    "rewound_index",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Rewind, rewound_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "skipped_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Rewind, skipped_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__rewind__field_indices_by_name[] = {
+  0,   /* field[0] = rewound_index */
+  1,   /* field[1] = skipped_count */
+};
+static const ProtobufCIntRange raftoral__engine__rewind__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__rewind__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.Rewind",
+  "Rewind",
+  "Raftoral__Engine__Rewind",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__Rewind),
+  2,
+  raftoral__engine__rewind__field_descriptors,
+  raftoral__engine__rewind__field_indices_by_name,
+  1,  raftoral__engine__rewind__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__rewind__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__time_jump__field_descriptors[2] =
+{
+  {
+    "from_milliseconds",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__TimeJump, from_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "to_milliseconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__TimeJump, to_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__time_jump__field_indices_by_name[] = {
+  0,   /* field[0] = from_milliseconds */
+  1,   /* field[1] = to_milliseconds */
+};
+static const ProtobufCIntRange raftoral__engine__time_jump__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__time_jump__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.TimeJump",
+  "TimeJump",
+  "Raftoral__Engine__TimeJump",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__TimeJump),
+  2,
+  raftoral__engine__time_jump__field_descriptors,
+  raftoral__engine__time_jump__field_indices_by_name,
+  1,  raftoral__engine__time_jump__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__time_jump__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__registered_code__field_descriptors[3] =
@@ -13864,7 +14141,7 @@ const ProtobufCMessageDescriptor raftoral__engine__heartbeat__descriptor =
   (ProtobufCMessageInit) raftoral__engine__heartbeat__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__advance_execution__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__engine__advance_execution__field_descriptors[4] =
 {
   {
     "run",
@@ -13890,15 +14167,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__advance_execution__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "presence",
+    570,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AdvanceExecution, presence),
+    &raftoral__engine__presence__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "announces_jump",
+    571,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AdvanceExecution, announces_jump),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__advance_execution__field_indices_by_name[] = {
+  3,   /* field[3] = announces_jump */
   1,   /* field[1] = former */
+  2,   /* field[2] = presence */
   0,   /* field[0] = run */
 };
-static const ProtobufCIntRange raftoral__engine__advance_execution__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__advance_execution__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 570, 2 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__advance_execution__descriptor =
 {
@@ -13908,11 +14212,75 @@ const ProtobufCMessageDescriptor raftoral__engine__advance_execution__descriptor
   "Raftoral__Engine__AdvanceExecution",
   "raftoral.engine",
   sizeof(Raftoral__Engine__AdvanceExecution),
-  2,
+  4,
   raftoral__engine__advance_execution__field_descriptors,
   raftoral__engine__advance_execution__field_indices_by_name,
-  1,  raftoral__engine__advance_execution__number_ranges,
+  2,  raftoral__engine__advance_execution__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__advance_execution__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__presence__field_descriptors[3] =
+{
+  {
+    "since_milliseconds",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Presence, since_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "until_milliseconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Presence, until_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "slack_milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Presence, slack_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__presence__field_indices_by_name[] = {
+  0,   /* field[0] = since_milliseconds */
+  2,   /* field[2] = slack_milliseconds */
+  1,   /* field[1] = until_milliseconds */
+};
+static const ProtobufCIntRange raftoral__engine__presence__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__presence__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.Presence",
+  "Presence",
+  "Raftoral__Engine__Presence",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__Presence),
+  3,
+  raftoral__engine__presence__field_descriptors,
+  raftoral__engine__presence__field_indices_by_name,
+  1,  raftoral__engine__presence__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__presence__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__change_search_attributes__added_entry__field_descriptors[2] =
@@ -14017,7 +14385,7 @@ const ProtobufCMessageDescriptor raftoral__engine__change_search_attributes__des
   (ProtobufCMessageInit) raftoral__engine__change_search_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__history_position__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__engine__history_position__field_descriptors[4] =
 {
   {
     "run",
@@ -14043,15 +14411,41 @@ static const ProtobufCFieldDescriptor raftoral__engine__history_position__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "seen_index",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__HistoryPosition, seen_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "rewound_index",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__HistoryPosition, rewound_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__history_position__field_indices_by_name[] = {
   1,   /* field[1] = next_event_id */
+  3,   /* field[3] = rewound_index */
   0,   /* field[0] = run */
+  2,   /* field[2] = seen_index */
 };
 static const ProtobufCIntRange raftoral__engine__history_position__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor =
 {
@@ -14061,7 +14455,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   "Raftoral__Engine__HistoryPosition",
   "raftoral.engine",
   sizeof(Raftoral__Engine__HistoryPosition),
-  2,
+  4,
   raftoral__engine__history_position__field_descriptors,
   raftoral__engine__history_position__field_indices_by_name,
   1,  raftoral__engine__history_position__number_ranges,
@@ -15876,7 +16270,7 @@ const ProtobufCMessageDescriptor raftoral__engine__swift_pause__descriptor =
   (ProtobufCMessageInit) raftoral__engine__swift_pause__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__parent_execution__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__parent_execution__field_descriptors[9] =
 {
   {
     "run",
@@ -15950,20 +16344,60 @@ static const ProtobufCFieldDescriptor raftoral__engine__parent_execution__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "sent_index",
+    570,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ParentExecution, sent_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "rewind",
+    571,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ParentExecution, rewind),
+    &raftoral__engine__rewind__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_forgotten",
+    572,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ParentExecution, is_forgotten),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__parent_execution__field_indices_by_name[] = {
   2,   /* field[2] = execution */
   1,   /* field[1] = initiated_event_id */
+  8,   /* field[8] = is_forgotten */
   5,   /* field[5] = is_unconfirmed */
+  7,   /* field[7] = rewind */
   3,   /* field[3] = root */
   0,   /* field[0] = run */
+  6,   /* field[6] = sent_index */
   4,   /* field[4] = slots */
 };
-static const ProtobufCIntRange raftoral__engine__parent_execution__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__parent_execution__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 400, 5 },
-  { 0, 6 }
+  { 570, 6 },
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor =
 {
@@ -15973,10 +16407,10 @@ const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor 
   "Raftoral__Engine__ParentExecution",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ParentExecution),
-  6,
+  9,
   raftoral__engine__parent_execution__field_descriptors,
   raftoral__engine__parent_execution__field_indices_by_name,
-  2,  raftoral__engine__parent_execution__number_ranges,
+  3,  raftoral__engine__parent_execution__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__parent_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -17419,7 +17853,7 @@ const ProtobufCMessageDescriptor raftoral__engine__workflow_update__descriptor =
   (ProtobufCMessageInit) raftoral__engine__workflow_update__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_workflow_task__field_descriptors[19] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_workflow_task__field_descriptors[20] =
 {
   {
     "scheduled_event_id",
@@ -17649,6 +18083,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_workflow_task__f
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "timeout_end_milliseconds",
+    570,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingWorkflowTask, timeout_end_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_workflow_task__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -17668,15 +18114,17 @@ static const unsigned raftoral__engine__pending_workflow_task__field_indices_by_
   7,   /* field[7] = started_milliseconds */
   11,   /* field[11] = suggests_continue_as_new */
   5,   /* field[5] = task_queue */
+  19,   /* field[19] = timeout_end_milliseconds */
   13,   /* field[13] = token_check */
   1,   /* field[1] = transient */
 };
-static const ProtobufCIntRange raftoral__engine__pending_workflow_task__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_workflow_task__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 160, 14 },
   { 560, 17 },
-  { 0, 19 }
+  { 570, 19 },
+  { 0, 20 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descriptor =
 {
@@ -17686,14 +18134,14 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descri
   "Raftoral__Engine__PendingWorkflowTask",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingWorkflowTask),
-  19,
+  20,
   raftoral__engine__pending_workflow_task__field_descriptors,
   raftoral__engine__pending_workflow_task__field_indices_by_name,
-  3,  raftoral__engine__pending_workflow_task__number_ranges,
+  4,  raftoral__engine__pending_workflow_task__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_workflow_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[32] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[34] =
 {
   {
     "scheduled_event_id",
@@ -18079,6 +18527,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "lease_end_milliseconds",
+    570,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, lease_end_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "timeout_end_milliseconds",
+    571,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, timeout_end_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_activity__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -18097,6 +18569,7 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   21,   /* field[21] = is_held */
   25,   /* field[25] = is_in_doubt */
   12,   /* field[12] = last_failure */
+  32,   /* field[32] = lease_end_milliseconds */
   19,   /* field[19] = option_byte_count */
   30,   /* field[30] = overdue_index */
   15,   /* field[15] = pause */
@@ -18110,11 +18583,12 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   20,   /* field[20] = slot */
   6,   /* field[6] = started_index */
   7,   /* field[7] = started_milliseconds */
+  33,   /* field[33] = timeout_end_milliseconds */
   18,   /* field[18] = token_check */
   22,   /* field[22] = version */
   29,   /* field[29] = waits_on_timeout */
 };
-static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[7 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[8 + 1] =
 {
   { 1, 0 },
   { 95, 21 },
@@ -18123,7 +18597,8 @@ static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges
   { 403, 25 },
   { 500, 26 },
   { 560, 31 },
-  { 0, 32 }
+  { 570, 32 },
+  { 0, 34 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor =
 {
@@ -18133,14 +18608,14 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor 
   "Raftoral__Engine__PendingActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingActivity),
-  32,
+  34,
   raftoral__engine__pending_activity__field_descriptors,
   raftoral__engine__pending_activity__field_indices_by_name,
-  7,  raftoral__engine__pending_activity__number_ranges,
+  8,  raftoral__engine__pending_activity__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__activity_pause__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__activity_pause__field_descriptors[6] =
 {
   {
     "milliseconds",
@@ -18202,20 +18677,34 @@ static const ProtobufCFieldDescriptor raftoral__engine__activity_pause__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "lapsed_index",
+    570,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ActivityPause, lapsed_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__activity_pause__field_indices_by_name[] = {
   1,   /* field[1] = identity */
   3,   /* field[3] = keeps_deadline */
+  5,   /* field[5] = lapsed_index */
   0,   /* field[0] = milliseconds */
   4,   /* field[4] = pause_id */
   2,   /* field[2] = reason */
 };
-static const ProtobufCIntRange raftoral__engine__activity_pause__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__engine__activity_pause__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 70, 3 },
   { 500, 4 },
-  { 0, 5 }
+  { 570, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__activity_pause__descriptor =
 {
@@ -18225,10 +18714,10 @@ const ProtobufCMessageDescriptor raftoral__engine__activity_pause__descriptor =
   "Raftoral__Engine__ActivityPause",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ActivityPause),
-  5,
+  6,
   raftoral__engine__activity_pause__field_descriptors,
   raftoral__engine__activity_pause__field_indices_by_name,
-  3,  raftoral__engine__activity_pause__number_ranges,
+  4,  raftoral__engine__activity_pause__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__activity_pause__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -18296,7 +18785,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_timer__descriptor =
   (ProtobufCMessageInit) raftoral__engine__pending_timer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__partner__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__engine__partner__field_descriptors[9] =
 {
   {
     "event_id",
@@ -18394,6 +18883,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__partner__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "rewind",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Partner, rewind),
+    &raftoral__engine__rewind__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__partner__field_indices_by_name[] = {
   6,   /* field[6] = borrowed_index */
@@ -18403,12 +18904,13 @@ static const unsigned raftoral__engine__partner__field_indices_by_name[] = {
   7,   /* field[7] = is_rewound */
   5,   /* field[5] = last_run_id */
   3,   /* field[3] = request_id */
+  8,   /* field[8] = rewind */
   1,   /* field[1] = workflow_id */
 };
 static const ProtobufCIntRange raftoral__engine__partner__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__partner__descriptor =
 {
@@ -18418,14 +18920,14 @@ const ProtobufCMessageDescriptor raftoral__engine__partner__descriptor =
   "Raftoral__Engine__Partner",
   "raftoral.engine",
   sizeof(Raftoral__Engine__Partner),
-  8,
+  9,
   raftoral__engine__partner__field_descriptors,
   raftoral__engine__partner__field_indices_by_name,
   1,  raftoral__engine__partner__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__partner__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__settle_waits__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__settle_waits__field_descriptors[4] =
 {
   {
     "run",
@@ -18463,16 +18965,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__settle_waits__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "parent_rewind",
+    570,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SettleWaits, parent_rewind),
+    &raftoral__engine__rewind__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__settle_waits__field_indices_by_name[] = {
   2,   /* field[2] = lent_index */
+  3,   /* field[3] = parent_rewind */
   1,   /* field[1] = partners */
   0,   /* field[0] = run */
 };
-static const ProtobufCIntRange raftoral__engine__settle_waits__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__settle_waits__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 570, 3 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__settle_waits__descriptor =
 {
@@ -18482,10 +18998,10 @@ const ProtobufCMessageDescriptor raftoral__engine__settle_waits__descriptor =
   "Raftoral__Engine__SettleWaits",
   "raftoral.engine",
   sizeof(Raftoral__Engine__SettleWaits),
-  3,
+  4,
   raftoral__engine__settle_waits__field_descriptors,
   raftoral__engine__settle_waits__field_indices_by_name,
-  1,  raftoral__engine__settle_waits__number_ranges,
+  2,  raftoral__engine__settle_waits__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__settle_waits__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -17601,7 +17601,7 @@ const ProtobufCMessageDescriptor raftoral__stop_cluster_request__descriptor =
   (ProtobufCMessageInit) raftoral__stop_cluster_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__stop_cluster_response__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__stop_cluster_response__field_descriptors[7] =
 {
   {
     "index",
@@ -17675,6 +17675,18 @@ static const ProtobufCFieldDescriptor raftoral__stop_cluster_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "time_milliseconds",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StopClusterResponse, time_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__stop_cluster_response__field_indices_by_name[] = {
   1,   /* field[1] = cluster_id */
@@ -17682,12 +17694,13 @@ static const unsigned raftoral__stop_cluster_response__field_indices_by_name[] =
   0,   /* field[0] = index */
   5,   /* field[5] = is_stopped */
   2,   /* field[2] = knows_leases */
+  6,   /* field[6] = time_milliseconds */
   3,   /* field[3] = unconfirmed_node_ids */
 };
 static const ProtobufCIntRange raftoral__stop_cluster_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__stop_cluster_response__descriptor =
 {
@@ -17697,7 +17710,7 @@ const ProtobufCMessageDescriptor raftoral__stop_cluster_response__descriptor =
   "Raftoral__StopClusterResponse",
   "raftoral",
   sizeof(Raftoral__StopClusterResponse),
-  6,
+  7,
   raftoral__stop_cluster_response__field_descriptors,
   raftoral__stop_cluster_response__field_indices_by_name,
   1,  raftoral__stop_cluster_response__number_ranges,
@@ -18686,7 +18699,7 @@ const ProtobufCMessageDescriptor raftoral__group_replica__descriptor =
   (ProtobufCMessageInit) raftoral__group_replica__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__group_status__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__group_status__field_descriptors[12] =
 {
   {
     "group_id",
@@ -18820,6 +18833,18 @@ static const ProtobufCFieldDescriptor raftoral__group_status__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_stalled",
+    31,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GroupStatus, is_stalled),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__group_status__field_indices_by_name[] = {
   8,   /* field[8] = applied_digest */
@@ -18827,6 +18852,7 @@ static const unsigned raftoral__group_status__field_indices_by_name[] = {
   4,   /* field[4] = commit_index */
   6,   /* field[6] = first_index */
   0,   /* field[0] = group_id */
+  11,   /* field[11] = is_stalled */
   7,   /* field[7] = last_index */
   3,   /* field[3] = leader_node_id */
   9,   /* field[9] = replicas */
@@ -18838,7 +18864,7 @@ static const ProtobufCIntRange raftoral__group_status__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 30, 10 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raftoral__group_status__descriptor =
 {
@@ -18848,7 +18874,7 @@ const ProtobufCMessageDescriptor raftoral__group_status__descriptor =
   "Raftoral__GroupStatus",
   "raftoral",
   sizeof(Raftoral__GroupStatus),
-  11,
+  12,
   raftoral__group_status__field_descriptors,
   raftoral__group_status__field_indices_by_name,
   2,  raftoral__group_status__number_ranges,

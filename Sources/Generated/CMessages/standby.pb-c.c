@@ -180,7 +180,7 @@ const ProtobufCMessageDescriptor raftoral__describe_standby_request__descriptor 
   (ProtobufCMessageInit) raftoral__describe_standby_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field_descriptors[20] =
+static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field_descriptors[21] =
 {
   {
     "token",
@@ -422,11 +422,24 @@ static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "clock_milliseconds",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeStandbyResponse, clock_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__describe_standby_response__field_indices_by_name[] = {
   1,   /* field[1] = address */
   5,   /* field[5] = applied_index */
   19,   /* field[19] = applied_milliseconds */
+  20,   /* field[20] = clock_milliseconds */
   2,   /* field[2] = cluster_id */
   11,   /* field[11] = group_id */
   9,   /* field[9] = highest_proposer_node_id */
@@ -448,7 +461,7 @@ static const unsigned raftoral__describe_standby_response__field_indices_by_name
 static const ProtobufCIntRange raftoral__describe_standby_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 20 }
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_standby_response__descriptor =
 {
@@ -458,7 +471,7 @@ const ProtobufCMessageDescriptor raftoral__describe_standby_response__descriptor
   "Raftoral__DescribeStandbyResponse",
   "raftoral",
   sizeof(Raftoral__DescribeStandbyResponse),
-  20,
+  21,
   raftoral__describe_standby_response__field_descriptors,
   raftoral__describe_standby_response__field_indices_by_name,
   1,  raftoral__describe_standby_response__number_ranges,

@@ -1050,8 +1050,14 @@ public struct MachineState: ComparedByEncoding {
     public var stoppedMilliseconds: Int64
     /// From protocol level 10 on.
     public var catalog: [RegisteredCode]
+    /// Likewise; the oldest first.
+    public var jumps: [TimeJump]
+    /// When the leader last announced one.
+    public var jumpNoticeMilliseconds: Int64
+    /// The indexes that the last rewind has left out before `rewound_index`.
+    public var skippedCount: UInt64
 
-    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], watermarkMilliseconds: Int64 = 0, lacksDefault: Bool = false, logMilliseconds: Int64 = 0, closedGroupIDs: [GroupID] = [], doubtedIndex: LogIndex = 0, stoppedMilliseconds: Int64 = 0, catalog: [RegisteredCode] = []) {
+    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], watermarkMilliseconds: Int64 = 0, lacksDefault: Bool = false, logMilliseconds: Int64 = 0, closedGroupIDs: [GroupID] = [], doubtedIndex: LogIndex = 0, stoppedMilliseconds: Int64 = 0, catalog: [RegisteredCode] = [], jumps: [TimeJump] = [], jumpNoticeMilliseconds: Int64 = 0, skippedCount: UInt64 = 0) {
         self.level = level
         self.highestNamespace = highestNamespace
         self.newestForgotten = newestForgotten
@@ -1065,6 +1071,9 @@ public struct MachineState: ComparedByEncoding {
         self.doubtedIndex = doubtedIndex
         self.stoppedMilliseconds = stoppedMilliseconds
         self.catalog = catalog
+        self.jumps = jumps
+        self.jumpNoticeMilliseconds = jumpNoticeMilliseconds
+        self.skippedCount = skippedCount
     }
 }
 
@@ -1095,11 +1104,17 @@ extension MachineState: ProtobufMessage {
             closedGroupIDs: try FieldReader.list(raw.pointee.n_closed_group_ids, raw.pointee.closed_group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.MachineState.closed_group_ids") },
             doubtedIndex: try FieldReader.identifier(raw.pointee.doubted_index, "raftoral.engine.MachineState.doubted_index"),
             stoppedMilliseconds: raw.pointee.stopped_milliseconds,
-            catalog: try FieldReader.list(raw.pointee.n_catalog, raw.pointee.catalog) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.MachineState.catalog") })
+            catalog: try FieldReader.list(raw.pointee.n_catalog, raw.pointee.catalog) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.MachineState.catalog") },
+            jumps: try FieldReader.list(raw.pointee.n_jumps, raw.pointee.jumps) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.MachineState.jumps") },
+            jumpNoticeMilliseconds: raw.pointee.jump_notice_milliseconds,
+            skippedCount: raw.pointee.skipped_count)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.skippedCount != 0 { writer.varint(572, UInt64(truncatingIfNeeded: self.skippedCount)) }
+        if self.jumpNoticeMilliseconds != 0 { writer.varint(571, UInt64(truncatingIfNeeded: self.jumpNoticeMilliseconds)) }
+        for element in self.jumps.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(570, since: mark) } }
         for element in self.catalog.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(540, since: mark) } }
         if self.stoppedMilliseconds != 0 { writer.varint(404, UInt64(truncatingIfNeeded: self.stoppedMilliseconds)) }
         if self.doubtedIndex.rawValue != 0 { writer.varint(403, UInt64(truncatingIfNeeded: self.doubtedIndex.rawValue)) }
@@ -1113,6 +1128,80 @@ extension MachineState: ProtobufMessage {
         if self.newestForgotten.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.newestForgotten.rawValue)) }
         if self.highestNamespace != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.highestNamespace)) }
         if self.level != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.level)) }
+    }
+}
+
+/// A restore, promotion or recovery of a group, as in `MachineState`.
+public struct Rewind: ComparedByEncoding {
+    public var rewoundIndex: LogIndex
+    public var skippedCount: UInt64
+
+    public init(rewoundIndex: LogIndex = 0, skippedCount: UInt64 = 0) {
+        self.rewoundIndex = rewoundIndex
+        self.skippedCount = skippedCount
+    }
+}
+
+extension Rewind: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__Rewind
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__rewind__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.Rewind" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__rewind__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            rewoundIndex: try FieldReader.identifier(raw.pointee.rewound_index, "raftoral.engine.Rewind.rewound_index"),
+            skippedCount: raw.pointee.skipped_count)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.skippedCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.skippedCount)) }
+        if self.rewoundIndex.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.rewoundIndex.rawValue)) }
+    }
+}
+
+/// Between two entries, by the word of clocks that may be wrong.
+public struct TimeJump: ComparedByEncoding {
+    public var fromMilliseconds: Int64
+    public var toMilliseconds: Int64
+
+    public init(fromMilliseconds: Int64 = 0, toMilliseconds: Int64 = 0) {
+        self.fromMilliseconds = fromMilliseconds
+        self.toMilliseconds = toMilliseconds
+    }
+}
+
+extension TimeJump: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__TimeJump
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__time_jump__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.TimeJump" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__time_jump__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            fromMilliseconds: raw.pointee.from_milliseconds,
+            toMilliseconds: raw.pointee.to_milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.toMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.toMilliseconds)) }
+        if self.fromMilliseconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.fromMilliseconds)) }
     }
 }
 
@@ -4454,10 +4543,16 @@ extension ExecutionCommand {
         public var run: LogIndex
         /// For the child that the run starts next.
         public var former: Optional<FormerRun>
+        /// From protocol level 10 on.
+        public var presence: Optional<Presence>
+        /// The group's time is about to catch up with its clocks.
+        public var announcesJump: Bool
 
-        public init(run: LogIndex = 0, former: FormerRun? = nil) {
+        public init(run: LogIndex = 0, former: FormerRun? = nil, presence: Presence? = nil, announcesJump: Bool = false) {
             self.run = run
             self.former = former
+            self.presence = presence
+            self.announcesJump = announcesJump
         }
     }
 }
@@ -4469,13 +4564,61 @@ extension ExecutionCommand.Advance: ProtobufMapped {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.AdvanceExecution.run"),
-            former: try FieldReader.message(raw.pointee.former))
+            former: try FieldReader.message(raw.pointee.former),
+            presence: try FieldReader.message(raw.pointee.presence),
+            announcesJump: raw.pointee.announces_jump != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.announcesJump { writer.varint(571, self.announcesJump ? 1 : 0) }
+        if let value = self.presence { do { let mark = writer.count; value.write(to: &writer); writer.header(570, since: mark) } }
         if let value = self.former { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+    }
+}
+
+/// Whether workers could report, as the leader knows when it proposes an entry.
+public struct Presence: ComparedByEncoding {
+    /// The group has served without a break from then.
+    public var sinceMilliseconds: Int64
+    /// To then.
+    public var untilMilliseconds: Int64
+    /// By which slow commits may have delayed a task and its report.
+    public var slackMilliseconds: Int64
+
+    public init(sinceMilliseconds: Int64 = 0, untilMilliseconds: Int64 = 0, slackMilliseconds: Int64 = 0) {
+        self.sinceMilliseconds = sinceMilliseconds
+        self.untilMilliseconds = untilMilliseconds
+        self.slackMilliseconds = slackMilliseconds
+    }
+}
+
+extension Presence: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__Presence
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__presence__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.Presence" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__presence__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            sinceMilliseconds: raw.pointee.since_milliseconds,
+            untilMilliseconds: raw.pointee.until_milliseconds,
+            slackMilliseconds: raw.pointee.slack_milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.slackMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.slackMilliseconds)) }
+        if self.untilMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.untilMilliseconds)) }
+        if self.sinceMilliseconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.sinceMilliseconds)) }
     }
 }
 
@@ -4513,10 +4656,16 @@ extension ExecutionCommand.SearchAttributes: ProtobufMapped {
 public struct HistoryPosition: ComparedByEncoding {
     public var run: LogIndex
     public var nextEventID: Int64
+    /// The reader has no event of a later entry; 0: that is not known.
+    public var seenIndex: LogIndex
+    /// `MachineState.rewound_index` then.
+    public var rewoundIndex: LogIndex
 
-    public init(run: LogIndex = 0, nextEventID: Int64 = 0) {
+    public init(run: LogIndex = 0, nextEventID: Int64 = 0, seenIndex: LogIndex = 0, rewoundIndex: LogIndex = 0) {
         self.run = run
         self.nextEventID = nextEventID
+        self.seenIndex = seenIndex
+        self.rewoundIndex = rewoundIndex
     }
 }
 
@@ -4536,11 +4685,15 @@ extension HistoryPosition: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.HistoryPosition.run"),
-            nextEventID: raw.pointee.next_event_id)
+            nextEventID: raw.pointee.next_event_id,
+            seenIndex: try FieldReader.identifier(raw.pointee.seen_index, "raftoral.engine.HistoryPosition.seen_index"),
+            rewoundIndex: try FieldReader.identifier(raw.pointee.rewound_index, "raftoral.engine.HistoryPosition.rewound_index"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.rewoundIndex.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.rewoundIndex.rawValue)) }
+        if self.seenIndex.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.seenIndex.rawValue)) }
         if self.nextEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nextEventID)) }
         if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
@@ -5436,13 +5589,19 @@ public struct ParentExecution: ComparedByEncoding {
         @usableFromInline var root: Optional<Temporal.WorkflowExecution>
         @usableFromInline var slots: [Slot]
         @usableFromInline var isUnconfirmed: Bool
-        init(run: LogIndex, initiatedEventID: Int64, execution: Temporal.WorkflowExecution, root: Temporal.WorkflowExecution?, slots: [Slot], isUnconfirmed: Bool) {
+        @usableFromInline var sentIndex: LogIndex
+        @usableFromInline var rewind: Optional<Rewind>
+        @usableFromInline var isForgotten: Bool
+        init(run: LogIndex, initiatedEventID: Int64, execution: Temporal.WorkflowExecution, root: Temporal.WorkflowExecution?, slots: [Slot], isUnconfirmed: Bool, sentIndex: LogIndex, rewind: Rewind?, isForgotten: Bool) {
             self.run = run
             self.initiatedEventID = initiatedEventID
             self.execution = execution
             self.root = root
             self.slots = slots
             self.isUnconfirmed = isUnconfirmed
+            self.sentIndex = sentIndex
+            self.rewind = rewind
+            self.isForgotten = isForgotten
         }
     }
 
@@ -5473,13 +5632,29 @@ public struct ParentExecution: ComparedByEncoding {
         _read { yield _fields.isUnconfirmed }
         _modify { _own(); yield &_fields.isUnconfirmed }
     }
+    /// From protocol level 10 on, for a parent in another shard.
+    /// the entry of its group that has sent the start.
+    @inlinable public var sentIndex: LogIndex {
+        _read { yield _fields.sentIndex }
+        _modify { _own(); yield &_fields.sentIndex }
+    }
+    /// The last one of that group then.
+    @inlinable public var rewind: Rewind? {
+        _read { yield _fields.rewind }
+        _modify { _own(); yield &_fields.rewind }
+    }
+    /// A rewind has lost that entry.
+    @inlinable public var isForgotten: Bool {
+        _read { yield _fields.isForgotten }
+        _modify { _own(); yield &_fields.isForgotten }
+    }
 
-    public init(run: LogIndex = 0, initiatedEventID: Int64 = 0, execution: Temporal.WorkflowExecution, root: Temporal.WorkflowExecution? = nil, slots: [Slot] = [], isUnconfirmed: Bool = false) {
-        _fields = Fields(run: run, initiatedEventID: initiatedEventID, execution: execution, root: root, slots: slots, isUnconfirmed: isUnconfirmed)
+    public init(run: LogIndex = 0, initiatedEventID: Int64 = 0, execution: Temporal.WorkflowExecution, root: Temporal.WorkflowExecution? = nil, slots: [Slot] = [], isUnconfirmed: Bool = false, sentIndex: LogIndex = 0, rewind: Rewind? = nil, isForgotten: Bool = false) {
+        _fields = Fields(run: run, initiatedEventID: initiatedEventID, execution: execution, root: root, slots: slots, isUnconfirmed: isUnconfirmed, sentIndex: sentIndex, rewind: rewind, isForgotten: isForgotten)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(run: _fields.run, initiatedEventID: _fields.initiatedEventID, execution: _fields.execution, root: _fields.root, slots: _fields.slots, isUnconfirmed: _fields.isUnconfirmed) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(run: _fields.run, initiatedEventID: _fields.initiatedEventID, execution: _fields.execution, root: _fields.root, slots: _fields.slots, isUnconfirmed: _fields.isUnconfirmed, sentIndex: _fields.sentIndex, rewind: _fields.rewind, isForgotten: _fields.isForgotten) }
 }
 
 extension ParentExecution: ProtobufMessage {
@@ -5502,11 +5677,17 @@ extension ParentExecution: ProtobufMessage {
             execution: try FieldReader.messageOrBlank(raw.pointee.execution),
             root: try FieldReader.message(raw.pointee.root),
             slots: try FieldReader.list(raw.pointee.n_slots, raw.pointee.slots) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ParentExecution.slots") },
-            isUnconfirmed: raw.pointee.is_unconfirmed != 0)
+            isUnconfirmed: raw.pointee.is_unconfirmed != 0,
+            sentIndex: try FieldReader.identifier(raw.pointee.sent_index, "raftoral.engine.ParentExecution.sent_index"),
+            rewind: try FieldReader.message(raw.pointee.rewind),
+            isForgotten: raw.pointee.is_forgotten != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isForgotten { writer.varint(572, self.isForgotten ? 1 : 0) }
+        if let value = self.rewind { do { let mark = writer.count; value.write(to: &writer); writer.header(571, since: mark) } }
+        if self.sentIndex.rawValue != 0 { writer.varint(570, UInt64(truncatingIfNeeded: self.sentIndex.rawValue)) }
         if self.isUnconfirmed { writer.varint(400, self.isUnconfirmed ? 1 : 0) }
         for element in self.slots.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
         if let value = self.root { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
@@ -6414,7 +6595,8 @@ public struct PendingWorkflowTask: ComparedByEncoding {
         @usableFromInline var extendedMilliseconds: Int64
         @usableFromInline var deferralCount: Int32
         @usableFromInline var deferredMilliseconds: Int64
-        init(scheduledEventID: Int64, isTransient: Bool, attempt: Int32, scheduledMilliseconds: Int64, originalScheduledMilliseconds: Int64, taskQueue: Temporal.TaskQueue?, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, historyByteCount: Int64, suggestsContinueAsNew: Bool, isSpeculative: Bool, tokenCheck: UInt64, reasonsToContinue: [Temporal.SuggestContinueAsNewReason], deliveredUpdateIDs: [String], extendedMilliseconds: Int64, deferralCount: Int32, deferredMilliseconds: Int64) {
+        @usableFromInline var timeoutEndMilliseconds: Int64
+        init(scheduledEventID: Int64, isTransient: Bool, attempt: Int32, scheduledMilliseconds: Int64, originalScheduledMilliseconds: Int64, taskQueue: Temporal.TaskQueue?, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, historyByteCount: Int64, suggestsContinueAsNew: Bool, isSpeculative: Bool, tokenCheck: UInt64, reasonsToContinue: [Temporal.SuggestContinueAsNewReason], deliveredUpdateIDs: [String], extendedMilliseconds: Int64, deferralCount: Int32, deferredMilliseconds: Int64, timeoutEndMilliseconds: Int64) {
             self.scheduledEventID = scheduledEventID
             self.isTransient = isTransient
             self.attempt = attempt
@@ -6434,6 +6616,7 @@ public struct PendingWorkflowTask: ComparedByEncoding {
             self.extendedMilliseconds = extendedMilliseconds
             self.deferralCount = deferralCount
             self.deferredMilliseconds = deferredMilliseconds
+            self.timeoutEndMilliseconds = timeoutEndMilliseconds
         }
     }
 
@@ -6524,13 +6707,18 @@ public struct PendingWorkflowTask: ComparedByEncoding {
         _read { yield _fields.deferredMilliseconds }
         _modify { _own(); yield &_fields.deferredMilliseconds }
     }
+    /// The started task times out no earlier.
+    @inlinable public var timeoutEndMilliseconds: Int64 {
+        _read { yield _fields.timeoutEndMilliseconds }
+        _modify { _own(); yield &_fields.timeoutEndMilliseconds }
+    }
 
-    public init(scheduledEventID: Int64 = 0, isTransient: Bool = false, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, originalScheduledMilliseconds: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", historyByteCount: Int64 = 0, suggestsContinueAsNew: Bool = false, isSpeculative: Bool = false, tokenCheck: UInt64 = 0, reasonsToContinue: [Temporal.SuggestContinueAsNewReason] = [], deliveredUpdateIDs: [String] = [], extendedMilliseconds: Int64 = 0, deferralCount: Int32 = 0, deferredMilliseconds: Int64 = 0) {
-        _fields = Fields(scheduledEventID: scheduledEventID, isTransient: isTransient, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, originalScheduledMilliseconds: originalScheduledMilliseconds, taskQueue: taskQueue, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, historyByteCount: historyByteCount, suggestsContinueAsNew: suggestsContinueAsNew, isSpeculative: isSpeculative, tokenCheck: tokenCheck, reasonsToContinue: reasonsToContinue, deliveredUpdateIDs: deliveredUpdateIDs, extendedMilliseconds: extendedMilliseconds, deferralCount: deferralCount, deferredMilliseconds: deferredMilliseconds)
+    public init(scheduledEventID: Int64 = 0, isTransient: Bool = false, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, originalScheduledMilliseconds: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", historyByteCount: Int64 = 0, suggestsContinueAsNew: Bool = false, isSpeculative: Bool = false, tokenCheck: UInt64 = 0, reasonsToContinue: [Temporal.SuggestContinueAsNewReason] = [], deliveredUpdateIDs: [String] = [], extendedMilliseconds: Int64 = 0, deferralCount: Int32 = 0, deferredMilliseconds: Int64 = 0, timeoutEndMilliseconds: Int64 = 0) {
+        _fields = Fields(scheduledEventID: scheduledEventID, isTransient: isTransient, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, originalScheduledMilliseconds: originalScheduledMilliseconds, taskQueue: taskQueue, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, historyByteCount: historyByteCount, suggestsContinueAsNew: suggestsContinueAsNew, isSpeculative: isSpeculative, tokenCheck: tokenCheck, reasonsToContinue: reasonsToContinue, deliveredUpdateIDs: deliveredUpdateIDs, extendedMilliseconds: extendedMilliseconds, deferralCount: deferralCount, deferredMilliseconds: deferredMilliseconds, timeoutEndMilliseconds: timeoutEndMilliseconds)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, isTransient: _fields.isTransient, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, originalScheduledMilliseconds: _fields.originalScheduledMilliseconds, taskQueue: _fields.taskQueue, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, historyByteCount: _fields.historyByteCount, suggestsContinueAsNew: _fields.suggestsContinueAsNew, isSpeculative: _fields.isSpeculative, tokenCheck: _fields.tokenCheck, reasonsToContinue: _fields.reasonsToContinue, deliveredUpdateIDs: _fields.deliveredUpdateIDs, extendedMilliseconds: _fields.extendedMilliseconds, deferralCount: _fields.deferralCount, deferredMilliseconds: _fields.deferredMilliseconds) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, isTransient: _fields.isTransient, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, originalScheduledMilliseconds: _fields.originalScheduledMilliseconds, taskQueue: _fields.taskQueue, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, historyByteCount: _fields.historyByteCount, suggestsContinueAsNew: _fields.suggestsContinueAsNew, isSpeculative: _fields.isSpeculative, tokenCheck: _fields.tokenCheck, reasonsToContinue: _fields.reasonsToContinue, deliveredUpdateIDs: _fields.deliveredUpdateIDs, extendedMilliseconds: _fields.extendedMilliseconds, deferralCount: _fields.deferralCount, deferredMilliseconds: _fields.deferredMilliseconds, timeoutEndMilliseconds: _fields.timeoutEndMilliseconds) }
 }
 
 extension PendingWorkflowTask: ProtobufMessage {
@@ -6566,11 +6754,13 @@ extension PendingWorkflowTask: ProtobufMessage {
             deliveredUpdateIDs: try FieldReader.list(raw.pointee.n_delivered_update_ids, raw.pointee.delivered_update_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.PendingWorkflowTask.delivered_update_ids") },
             extendedMilliseconds: raw.pointee.extended_milliseconds,
             deferralCount: raw.pointee.deferral_count,
-            deferredMilliseconds: raw.pointee.deferred_milliseconds)
+            deferredMilliseconds: raw.pointee.deferred_milliseconds,
+            timeoutEndMilliseconds: raw.pointee.timeout_end_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.timeoutEndMilliseconds != 0 { writer.varint(570, UInt64(truncatingIfNeeded: self.timeoutEndMilliseconds)) }
         if self.deferredMilliseconds != 0 { writer.varint(561, UInt64(truncatingIfNeeded: self.deferredMilliseconds)) }
         if self.deferralCount != 0 { writer.varint(560, UInt64(truncatingIfNeeded: self.deferralCount)) }
         if self.extendedMilliseconds != 0 { writer.varint(162, UInt64(truncatingIfNeeded: self.extendedMilliseconds)) }
@@ -6627,7 +6817,9 @@ public struct PendingActivity: ComparedByEncoding {
         @usableFromInline var waitsOnTimeout: Bool
         @usableFromInline var overdueIndex: UInt64
         @usableFromInline var deferralCount: Int32
-        init(scheduledEventID: Int64, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32, scheduledMilliseconds: Int64, attemptMilliseconds: Int64, isQueued: Bool, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, heartbeatDetails: [UInt8], heartbeatMilliseconds: Int64, lastFailure: [UInt8], cancelRequestedEventID: Int64, endedMilliseconds: Int64, pause: ActivityPause?, isReset: Bool, clearsHeartbeat: Bool, tokenCheck: UInt64, optionByteCount: Int64, slot: Slot?, isHeld: Bool, version: String, controlFingerprints: [Int64], hasChangedOptions: Bool, isInDoubt: Bool, formerAttemptCount: Int32, returnCount: Int32, returnMessage: String, waitsOnTimeout: Bool, overdueIndex: UInt64, deferralCount: Int32) {
+        @usableFromInline var leaseEndMilliseconds: Int64
+        @usableFromInline var timeoutEndMilliseconds: Int64
+        init(scheduledEventID: Int64, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32, scheduledMilliseconds: Int64, attemptMilliseconds: Int64, isQueued: Bool, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, heartbeatDetails: [UInt8], heartbeatMilliseconds: Int64, lastFailure: [UInt8], cancelRequestedEventID: Int64, endedMilliseconds: Int64, pause: ActivityPause?, isReset: Bool, clearsHeartbeat: Bool, tokenCheck: UInt64, optionByteCount: Int64, slot: Slot?, isHeld: Bool, version: String, controlFingerprints: [Int64], hasChangedOptions: Bool, isInDoubt: Bool, formerAttemptCount: Int32, returnCount: Int32, returnMessage: String, waitsOnTimeout: Bool, overdueIndex: UInt64, deferralCount: Int32, leaseEndMilliseconds: Int64, timeoutEndMilliseconds: Int64) {
             self.scheduledEventID = scheduledEventID
             self.attributes = attributes
             self.attempt = attempt
@@ -6660,6 +6852,8 @@ public struct PendingActivity: ComparedByEncoding {
             self.waitsOnTimeout = waitsOnTimeout
             self.overdueIndex = overdueIndex
             self.deferralCount = deferralCount
+            self.leaseEndMilliseconds = leaseEndMilliseconds
+            self.timeoutEndMilliseconds = timeoutEndMilliseconds
         }
     }
 
@@ -6818,13 +7012,23 @@ public struct PendingActivity: ComparedByEncoding {
         _read { yield _fields.deferralCount }
         _modify { _own(); yield &_fields.deferralCount }
     }
+    /// The lease of the started attempt ends no earlier.
+    @inlinable public var leaseEndMilliseconds: Int64 {
+        _read { yield _fields.leaseEndMilliseconds }
+        _modify { _own(); yield &_fields.leaseEndMilliseconds }
+    }
+    /// Nor does its start-to-close timeout.
+    @inlinable public var timeoutEndMilliseconds: Int64 {
+        _read { yield _fields.timeoutEndMilliseconds }
+        _modify { _own(); yield &_fields.timeoutEndMilliseconds }
+    }
 
-    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false, version: String = "", controlFingerprints: [Int64] = [], hasChangedOptions: Bool = false, isInDoubt: Bool = false, formerAttemptCount: Int32 = 0, returnCount: Int32 = 0, returnMessage: String = "", waitsOnTimeout: Bool = false, overdueIndex: UInt64 = 0, deferralCount: Int32 = 0) {
-        _fields = Fields(scheduledEventID: scheduledEventID, attributes: attributes, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, attemptMilliseconds: attemptMilliseconds, isQueued: isQueued, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, heartbeatDetails: heartbeatDetails, heartbeatMilliseconds: heartbeatMilliseconds, lastFailure: lastFailure, cancelRequestedEventID: cancelRequestedEventID, endedMilliseconds: endedMilliseconds, pause: pause, isReset: isReset, clearsHeartbeat: clearsHeartbeat, tokenCheck: tokenCheck, optionByteCount: optionByteCount, slot: slot, isHeld: isHeld, version: version, controlFingerprints: controlFingerprints, hasChangedOptions: hasChangedOptions, isInDoubt: isInDoubt, formerAttemptCount: formerAttemptCount, returnCount: returnCount, returnMessage: returnMessage, waitsOnTimeout: waitsOnTimeout, overdueIndex: overdueIndex, deferralCount: deferralCount)
+    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false, version: String = "", controlFingerprints: [Int64] = [], hasChangedOptions: Bool = false, isInDoubt: Bool = false, formerAttemptCount: Int32 = 0, returnCount: Int32 = 0, returnMessage: String = "", waitsOnTimeout: Bool = false, overdueIndex: UInt64 = 0, deferralCount: Int32 = 0, leaseEndMilliseconds: Int64 = 0, timeoutEndMilliseconds: Int64 = 0) {
+        _fields = Fields(scheduledEventID: scheduledEventID, attributes: attributes, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, attemptMilliseconds: attemptMilliseconds, isQueued: isQueued, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, heartbeatDetails: heartbeatDetails, heartbeatMilliseconds: heartbeatMilliseconds, lastFailure: lastFailure, cancelRequestedEventID: cancelRequestedEventID, endedMilliseconds: endedMilliseconds, pause: pause, isReset: isReset, clearsHeartbeat: clearsHeartbeat, tokenCheck: tokenCheck, optionByteCount: optionByteCount, slot: slot, isHeld: isHeld, version: version, controlFingerprints: controlFingerprints, hasChangedOptions: hasChangedOptions, isInDoubt: isInDoubt, formerAttemptCount: formerAttemptCount, returnCount: returnCount, returnMessage: returnMessage, waitsOnTimeout: waitsOnTimeout, overdueIndex: overdueIndex, deferralCount: deferralCount, leaseEndMilliseconds: leaseEndMilliseconds, timeoutEndMilliseconds: timeoutEndMilliseconds)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, attributes: _fields.attributes, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, attemptMilliseconds: _fields.attemptMilliseconds, isQueued: _fields.isQueued, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, heartbeatDetails: _fields.heartbeatDetails, heartbeatMilliseconds: _fields.heartbeatMilliseconds, lastFailure: _fields.lastFailure, cancelRequestedEventID: _fields.cancelRequestedEventID, endedMilliseconds: _fields.endedMilliseconds, pause: _fields.pause, isReset: _fields.isReset, clearsHeartbeat: _fields.clearsHeartbeat, tokenCheck: _fields.tokenCheck, optionByteCount: _fields.optionByteCount, slot: _fields.slot, isHeld: _fields.isHeld, version: _fields.version, controlFingerprints: _fields.controlFingerprints, hasChangedOptions: _fields.hasChangedOptions, isInDoubt: _fields.isInDoubt, formerAttemptCount: _fields.formerAttemptCount, returnCount: _fields.returnCount, returnMessage: _fields.returnMessage, waitsOnTimeout: _fields.waitsOnTimeout, overdueIndex: _fields.overdueIndex, deferralCount: _fields.deferralCount) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, attributes: _fields.attributes, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, attemptMilliseconds: _fields.attemptMilliseconds, isQueued: _fields.isQueued, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, heartbeatDetails: _fields.heartbeatDetails, heartbeatMilliseconds: _fields.heartbeatMilliseconds, lastFailure: _fields.lastFailure, cancelRequestedEventID: _fields.cancelRequestedEventID, endedMilliseconds: _fields.endedMilliseconds, pause: _fields.pause, isReset: _fields.isReset, clearsHeartbeat: _fields.clearsHeartbeat, tokenCheck: _fields.tokenCheck, optionByteCount: _fields.optionByteCount, slot: _fields.slot, isHeld: _fields.isHeld, version: _fields.version, controlFingerprints: _fields.controlFingerprints, hasChangedOptions: _fields.hasChangedOptions, isInDoubt: _fields.isInDoubt, formerAttemptCount: _fields.formerAttemptCount, returnCount: _fields.returnCount, returnMessage: _fields.returnMessage, waitsOnTimeout: _fields.waitsOnTimeout, overdueIndex: _fields.overdueIndex, deferralCount: _fields.deferralCount, leaseEndMilliseconds: _fields.leaseEndMilliseconds, timeoutEndMilliseconds: _fields.timeoutEndMilliseconds) }
 }
 
 extension PendingActivity: ProtobufMessage {
@@ -6873,11 +7077,15 @@ extension PendingActivity: ProtobufMessage {
             returnMessage: try FieldReader.text(raw.pointee.return_message, "raftoral.engine.PendingActivity.return_message"),
             waitsOnTimeout: raw.pointee.waits_on_timeout != 0,
             overdueIndex: raw.pointee.overdue_index,
-            deferralCount: raw.pointee.deferral_count)
+            deferralCount: raw.pointee.deferral_count,
+            leaseEndMilliseconds: raw.pointee.lease_end_milliseconds,
+            timeoutEndMilliseconds: raw.pointee.timeout_end_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.timeoutEndMilliseconds != 0 { writer.varint(571, UInt64(truncatingIfNeeded: self.timeoutEndMilliseconds)) }
+        if self.leaseEndMilliseconds != 0 { writer.varint(570, UInt64(truncatingIfNeeded: self.leaseEndMilliseconds)) }
         if self.deferralCount != 0 { writer.varint(560, UInt64(truncatingIfNeeded: self.deferralCount)) }
         if self.overdueIndex != 0 { writer.varint(504, UInt64(truncatingIfNeeded: self.overdueIndex)) }
         if self.waitsOnTimeout { writer.varint(503, self.waitsOnTimeout ? 1 : 0) }
@@ -6921,13 +7129,16 @@ public struct ActivityPause: ComparedByEncoding {
     public var keepsDeadline: Bool
     /// From protocol level 10 on; not 0: the attempts are used up, and answers name this.
     public var pauseID: UInt64
+    /// Not 0: `started_index` of the attempt whose end nobody has seen. It may still report.
+    public var lapsedIndex: LogIndex
 
-    public init(milliseconds: Int64 = 0, identity: String = "", reason: String = "", keepsDeadline: Bool = false, pauseID: UInt64 = 0) {
+    public init(milliseconds: Int64 = 0, identity: String = "", reason: String = "", keepsDeadline: Bool = false, pauseID: UInt64 = 0, lapsedIndex: LogIndex = 0) {
         self.milliseconds = milliseconds
         self.identity = identity
         self.reason = reason
         self.keepsDeadline = keepsDeadline
         self.pauseID = pauseID
+        self.lapsedIndex = lapsedIndex
     }
 }
 
@@ -6950,11 +7161,13 @@ extension ActivityPause: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.ActivityPause.identity"),
             reason: try FieldReader.text(raw.pointee.reason, "raftoral.engine.ActivityPause.reason"),
             keepsDeadline: raw.pointee.keeps_deadline != 0,
-            pauseID: raw.pointee.pause_id)
+            pauseID: raw.pointee.pause_id,
+            lapsedIndex: try FieldReader.identifier(raw.pointee.lapsed_index, "raftoral.engine.ActivityPause.lapsed_index"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.lapsedIndex.rawValue != 0 { writer.varint(570, UInt64(truncatingIfNeeded: self.lapsedIndex.rawValue)) }
         if self.pauseID != 0 { writer.varint(500, UInt64(truncatingIfNeeded: self.pauseID)) }
         if self.keepsDeadline { writer.varint(70, self.keepsDeadline ? 1 : 0) }
         if !self.reason.isEmpty { writer.text(3, self.reason) }
@@ -7018,8 +7231,10 @@ public struct Partner: ComparedByEncoding {
     public var borrowedIndex: LogIndex
     /// That group has been restored or recovered, so it may have forgotten the partner.
     public var isRewound: Bool
+    /// Its last one.
+    public var rewind: Optional<Rewind>
 
-    public init(eventID: Int64 = 0, workflowID: String = "", firstRunID: String = "", requestID: String = "", fate: PartnerFate = .unspecified, lastRunID: String = "", borrowedIndex: LogIndex = 0, isRewound: Bool = false) {
+    public init(eventID: Int64 = 0, workflowID: String = "", firstRunID: String = "", requestID: String = "", fate: PartnerFate = .unspecified, lastRunID: String = "", borrowedIndex: LogIndex = 0, isRewound: Bool = false, rewind: Rewind? = nil) {
         self.eventID = eventID
         self.workflowID = workflowID
         self.firstRunID = firstRunID
@@ -7028,6 +7243,7 @@ public struct Partner: ComparedByEncoding {
         self.lastRunID = lastRunID
         self.borrowedIndex = borrowedIndex
         self.isRewound = isRewound
+        self.rewind = rewind
     }
 }
 
@@ -7053,11 +7269,13 @@ extension Partner: ProtobufMessage {
             fate: PartnerFate(rawValue: Int32(truncatingIfNeeded: raw.pointee.fate.rawValue)),
             lastRunID: try FieldReader.text(raw.pointee.last_run_id, "raftoral.engine.Partner.last_run_id"),
             borrowedIndex: try FieldReader.identifier(raw.pointee.borrowed_index, "raftoral.engine.Partner.borrowed_index"),
-            isRewound: raw.pointee.is_rewound != 0)
+            isRewound: raw.pointee.is_rewound != 0,
+            rewind: try FieldReader.message(raw.pointee.rewind))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.rewind { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
         if self.isRewound { writer.varint(8, self.isRewound ? 1 : 0) }
         if self.borrowedIndex.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.borrowedIndex.rawValue)) }
         if !self.lastRunID.isEmpty { writer.text(6, self.lastRunID) }
@@ -7076,11 +7294,14 @@ extension ExecutionCommand {
         public var partners: [Partner]
         /// Of the run when it asked; 0: no child had its slot.
         public var lentIndex: LogIndex
+        /// From protocol level 10 on: the last one of its parent's group.
+        public var parentRewind: Optional<Rewind>
 
-        public init(run: LogIndex = 0, partners: [Partner] = [], lentIndex: LogIndex = 0) {
+        public init(run: LogIndex = 0, partners: [Partner] = [], lentIndex: LogIndex = 0, parentRewind: Rewind? = nil) {
             self.run = run
             self.partners = partners
             self.lentIndex = lentIndex
+            self.parentRewind = parentRewind
         }
     }
 }
@@ -7093,11 +7314,13 @@ extension ExecutionCommand.SettleWaits: ProtobufMapped {
         self.init(
             run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.SettleWaits.run"),
             partners: try FieldReader.list(raw.pointee.n_partners, raw.pointee.partners) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.SettleWaits.partners") },
-            lentIndex: try FieldReader.identifier(raw.pointee.lent_index, "raftoral.engine.SettleWaits.lent_index"))
+            lentIndex: try FieldReader.identifier(raw.pointee.lent_index, "raftoral.engine.SettleWaits.lent_index"),
+            parentRewind: try FieldReader.message(raw.pointee.parent_rewind))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.parentRewind { do { let mark = writer.count; value.write(to: &writer); writer.header(570, since: mark) } }
         if self.lentIndex.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.lentIndex.rawValue)) }
         for element in self.partners.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
         if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }

@@ -6000,14 +6000,17 @@ public struct StopClusterResponse: WireMessage {
     public var confirmedNodeIDs: [NodeID]
     /// By a planned switch.
     public var isStopped: Bool
+    /// Of the group's workflows.
+    public var timeMilliseconds: Int64
 
-    public init(index: LogIndex = 0, clusterID: String = "", knowsLeases: Bool = false, unconfirmedNodeIDs: [NodeID] = [], confirmedNodeIDs: [NodeID] = [], isStopped: Bool = false) {
+    public init(index: LogIndex = 0, clusterID: String = "", knowsLeases: Bool = false, unconfirmedNodeIDs: [NodeID] = [], confirmedNodeIDs: [NodeID] = [], isStopped: Bool = false, timeMilliseconds: Int64 = 0) {
         self.index = index
         self.clusterID = clusterID
         self.knowsLeases = knowsLeases
         self.unconfirmedNodeIDs = unconfirmedNodeIDs
         self.confirmedNodeIDs = confirmedNodeIDs
         self.isStopped = isStopped
+        self.timeMilliseconds = timeMilliseconds
     }
 }
 
@@ -6031,11 +6034,13 @@ extension StopClusterResponse: ProtobufMessage {
             knowsLeases: raw.pointee.knows_leases != 0,
             unconfirmedNodeIDs: try FieldReader.list(raw.pointee.n_unconfirmed_node_ids, raw.pointee.unconfirmed_node_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.StopClusterResponse.unconfirmed_node_ids") },
             confirmedNodeIDs: try FieldReader.list(raw.pointee.n_confirmed_node_ids, raw.pointee.confirmed_node_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.StopClusterResponse.confirmed_node_ids") },
-            isStopped: raw.pointee.is_stopped != 0)
+            isStopped: raw.pointee.is_stopped != 0,
+            timeMilliseconds: raw.pointee.time_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.timeMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.timeMilliseconds)) }
         if self.isStopped { writer.varint(6, self.isStopped ? 1 : 0) }
         if !self.confirmedNodeIDs.isEmpty { let mark = writer.count; for element in self.confirmedNodeIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(5, since: mark) }
         if !self.unconfirmedNodeIDs.isEmpty { let mark = writer.count; for element in self.unconfirmedNodeIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(4, since: mark) }
@@ -6672,8 +6677,10 @@ public struct GroupStatus: WireMessage {
     public var replicas: [GroupReplica]
     /// The node that sees the group so.
     public var viewerNodeID: NodeID
+    /// Only from a leader: an entry has waited for the disks for 20 s.
+    public var isStalled: Bool
 
-    public init(groupID: GroupID = 0, role: NodeRole = .follower, term: Term = 0, leaderNodeID: NodeID = 0, commitIndex: LogIndex = 0, appliedIndex: LogIndex = 0, firstIndex: LogIndex = 0, lastIndex: LogIndex = 0, appliedDigest: String = "", replicas: [GroupReplica] = [], viewerNodeID: NodeID = 0) {
+    public init(groupID: GroupID = 0, role: NodeRole = .follower, term: Term = 0, leaderNodeID: NodeID = 0, commitIndex: LogIndex = 0, appliedIndex: LogIndex = 0, firstIndex: LogIndex = 0, lastIndex: LogIndex = 0, appliedDigest: String = "", replicas: [GroupReplica] = [], viewerNodeID: NodeID = 0, isStalled: Bool = false) {
         self.groupID = groupID
         self.role = role
         self.term = term
@@ -6685,6 +6692,7 @@ public struct GroupStatus: WireMessage {
         self.appliedDigest = appliedDigest
         self.replicas = replicas
         self.viewerNodeID = viewerNodeID
+        self.isStalled = isStalled
     }
 }
 
@@ -6713,11 +6721,13 @@ extension GroupStatus: ProtobufMessage {
             lastIndex: try FieldReader.identifier(raw.pointee.last_index, "raftoral.GroupStatus.last_index"),
             appliedDigest: try FieldReader.text(raw.pointee.applied_digest, "raftoral.GroupStatus.applied_digest"),
             replicas: try FieldReader.list(raw.pointee.n_replicas, raw.pointee.replicas) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GroupStatus.replicas") },
-            viewerNodeID: try FieldReader.identifier(raw.pointee.viewer_node_id, "raftoral.GroupStatus.viewer_node_id"))
+            viewerNodeID: try FieldReader.identifier(raw.pointee.viewer_node_id, "raftoral.GroupStatus.viewer_node_id"),
+            isStalled: raw.pointee.is_stalled != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isStalled { writer.varint(31, self.isStalled ? 1 : 0) }
         if self.viewerNodeID.rawValue != 0 { writer.varint(30, UInt64(truncatingIfNeeded: self.viewerNodeID.rawValue)) }
         for element in self.replicas.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(10, since: mark) } }
         if !self.appliedDigest.isEmpty { writer.text(9, self.appliedDigest) }

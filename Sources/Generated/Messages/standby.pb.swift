@@ -108,8 +108,10 @@ public struct DescribeStandbyResponse: WireMessage {
     /// `seal` is of a DetachStandby that is not committed.
     public var isPromised: Bool
     public var appliedMilliseconds: Int64
+    /// Its time of day.
+    public var clockMilliseconds: Int64
 
-    public init(token: String = "", address: String = "", clusterID: String = "", seal: [UInt8] = [], phase: StandbyPhase = .catchingUp, appliedIndex: LogIndex = 0, imageByteCount: UInt64 = 0, problem: String = "", willServe: Bool = false, highestProposerNodeID: NodeID = 0, keyIDs: [[UInt8]] = [], groupID: GroupID = 0, proves: Bool = false, provenID: UInt64 = 0, provenByteCount: UInt64 = 0, nodeProblem: String = "", lacksArchive: Bool = false, lastLink: [UInt8] = [], isPromised: Bool = false, appliedMilliseconds: Int64 = 0) {
+    public init(token: String = "", address: String = "", clusterID: String = "", seal: [UInt8] = [], phase: StandbyPhase = .catchingUp, appliedIndex: LogIndex = 0, imageByteCount: UInt64 = 0, problem: String = "", willServe: Bool = false, highestProposerNodeID: NodeID = 0, keyIDs: [[UInt8]] = [], groupID: GroupID = 0, proves: Bool = false, provenID: UInt64 = 0, provenByteCount: UInt64 = 0, nodeProblem: String = "", lacksArchive: Bool = false, lastLink: [UInt8] = [], isPromised: Bool = false, appliedMilliseconds: Int64 = 0, clockMilliseconds: Int64 = 0) {
         self.token = token
         self.address = address
         self.clusterID = clusterID
@@ -130,6 +132,7 @@ public struct DescribeStandbyResponse: WireMessage {
         self.lastLink = lastLink
         self.isPromised = isPromised
         self.appliedMilliseconds = appliedMilliseconds
+        self.clockMilliseconds = clockMilliseconds
     }
 }
 
@@ -167,11 +170,13 @@ extension DescribeStandbyResponse: ProtobufMessage {
             lacksArchive: raw.pointee.lacks_archive != 0,
             lastLink: FieldReader.bytes(raw.pointee.last_link),
             isPromised: raw.pointee.is_promised != 0,
-            appliedMilliseconds: raw.pointee.applied_milliseconds)
+            appliedMilliseconds: raw.pointee.applied_milliseconds,
+            clockMilliseconds: raw.pointee.clock_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.clockMilliseconds != 0 { writer.varint(21, UInt64(truncatingIfNeeded: self.clockMilliseconds)) }
         if self.appliedMilliseconds != 0 { writer.varint(20, UInt64(truncatingIfNeeded: self.appliedMilliseconds)) }
         if self.isPromised { writer.varint(19, self.isPromised ? 1 : 0) }
         if !self.lastLink.isEmpty { writer.bytes(18, self.lastLink) }

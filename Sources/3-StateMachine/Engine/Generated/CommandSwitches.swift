@@ -793,8 +793,8 @@ extension ExecutionCommand {
     @inlinable package static func heartbeat(target: ActivityTarget, details: [UInt8] = [], identity: String = "") -> Self {
         .heartbeat(.init(target: target, details: details, identity: identity))
     }
-    @inlinable package static func advance(run: LogIndex = 0, former: FormerRun? = nil) -> Self {
-        .advance(.init(run: run, former: former))
+    @inlinable package static func advance(run: LogIndex = 0, former: FormerRun? = nil, presence: Presence? = nil, announcesJump: Bool = false) -> Self {
+        .advance(.init(run: run, former: former, presence: presence, announcesJump: announcesJump))
     }
     @inlinable package static func searchAttributes(added: [String: Temporal.IndexedValueType] = [:], removed: [String] = []) -> Self {
         .searchAttributes(.init(added: added, removed: removed))
@@ -1000,8 +1000,8 @@ extension ExecutionCommand {
     @inlinable package static func forgetUpdate(workflowID: String = "", updateID: String = "", run: LogIndex = 0) -> Self {
         .forgetUpdate(.init(workflowID: workflowID, updateID: updateID, run: run))
     }
-    @inlinable package static func settleWaits(run: LogIndex = 0, partners: [Partner] = [], lentIndex: LogIndex = 0) -> Self {
-        .settleWaits(.init(run: run, partners: partners, lentIndex: lentIndex))
+    @inlinable package static func settleWaits(run: LogIndex = 0, partners: [Partner] = [], lentIndex: LogIndex = 0, parentRewind: Rewind? = nil) -> Self {
+        .settleWaits(.init(run: run, partners: partners, lentIndex: lentIndex, parentRewind: parentRewind))
     }
     @inlinable package static func closeGroup(groupID: GroupID = 0, highestNumber: UInt32 = 0) -> Self {
         .closeGroup(.init(groupID: groupID, highestNumber: highestNumber))

@@ -39,6 +39,8 @@ typedef struct Raftoral__Engine__FormerRun Raftoral__Engine__FormerRun;
 typedef struct Raftoral__Engine__RaiseLevel Raftoral__Engine__RaiseLevel;
 typedef struct Raftoral__Engine__AnnounceQuery Raftoral__Engine__AnnounceQuery;
 typedef struct Raftoral__Engine__MachineState Raftoral__Engine__MachineState;
+typedef struct Raftoral__Engine__Rewind Raftoral__Engine__Rewind;
+typedef struct Raftoral__Engine__TimeJump Raftoral__Engine__TimeJump;
 typedef struct Raftoral__Engine__RegisteredCode Raftoral__Engine__RegisteredCode;
 typedef struct Raftoral__Engine__AnnounceCode Raftoral__Engine__AnnounceCode;
 typedef struct Raftoral__Engine__SplitGroup Raftoral__Engine__SplitGroup;
@@ -119,6 +121,7 @@ typedef struct Raftoral__Engine__ActivityTarget Raftoral__Engine__ActivityTarget
 typedef struct Raftoral__Engine__EndActivity Raftoral__Engine__EndActivity;
 typedef struct Raftoral__Engine__Heartbeat Raftoral__Engine__Heartbeat;
 typedef struct Raftoral__Engine__AdvanceExecution Raftoral__Engine__AdvanceExecution;
+typedef struct Raftoral__Engine__Presence Raftoral__Engine__Presence;
 typedef struct Raftoral__Engine__ChangeSearchAttributes Raftoral__Engine__ChangeSearchAttributes;
 typedef struct Raftoral__Engine__ChangeSearchAttributes__AddedEntry Raftoral__Engine__ChangeSearchAttributes__AddedEntry;
 typedef struct Raftoral__Engine__HistoryPosition Raftoral__Engine__HistoryPosition;
@@ -892,10 +895,51 @@ struct  Raftoral__Engine__MachineState
    */
   size_t n_catalog;
   Raftoral__Engine__RegisteredCode **catalog;
+  /*
+   * likewise; the oldest first
+   */
+  size_t n_jumps;
+  Raftoral__Engine__TimeJump **jumps;
+  /*
+   * when the leader last announced one
+   */
+  int64_t jump_notice_milliseconds;
+  /*
+   * the indexes that the last rewind has left out before `rewound_index`
+   */
+  uint64_t skipped_count;
 };
 #define RAFTORAL__ENGINE__MACHINE_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__machine_state__descriptor) \
-    , 0, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0,NULL, 0, 0, 0,NULL }
+    , 0, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0, 0 }
+
+
+/*
+ * A restore, promotion or recovery of a group, as in `MachineState`.
+ */
+struct  Raftoral__Engine__Rewind
+{
+  ProtobufCMessage base;
+  uint64_t rewound_index;
+  uint64_t skipped_count;
+};
+#define RAFTORAL__ENGINE__REWIND__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__rewind__descriptor) \
+    , 0, 0 }
+
+
+/*
+ * Between two entries, by the word of clocks that may be wrong.
+ */
+struct  Raftoral__Engine__TimeJump
+{
+  ProtobufCMessage base;
+  int64_t from_milliseconds;
+  int64_t to_milliseconds;
+};
+#define RAFTORAL__ENGINE__TIME_JUMP__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__time_jump__descriptor) \
+    , 0, 0 }
 
 
 /*
@@ -2663,10 +2707,42 @@ struct  Raftoral__Engine__AdvanceExecution
    * for the child that the run starts next
    */
   Raftoral__Engine__FormerRun *former;
+  /*
+   * From protocol level 10 on.
+   */
+  Raftoral__Engine__Presence *presence;
+  /*
+   * the group's time is about to catch up with its clocks
+   */
+  protobuf_c_boolean announces_jump;
 };
 #define RAFTORAL__ENGINE__ADVANCE_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__advance_execution__descriptor) \
-    , 0, NULL }
+    , 0, NULL, NULL, 0 }
+
+
+/*
+ * Whether workers could report, as the leader knows when it proposes an entry.
+ */
+struct  Raftoral__Engine__Presence
+{
+  ProtobufCMessage base;
+  /*
+   * the group has served without a break from then
+   */
+  int64_t since_milliseconds;
+  /*
+   * to then
+   */
+  int64_t until_milliseconds;
+  /*
+   * by which slow commits may have delayed a task and its report
+   */
+  int64_t slack_milliseconds;
+};
+#define RAFTORAL__ENGINE__PRESENCE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__presence__descriptor) \
+    , 0, 0, 0 }
 
 
 struct  Raftoral__Engine__ChangeSearchAttributes__AddedEntry
@@ -2704,10 +2780,18 @@ struct  Raftoral__Engine__HistoryPosition
   ProtobufCMessage base;
   uint64_t run;
   int64_t next_event_id;
+  /*
+   * the reader has no event of a later entry; 0: that is not known
+   */
+  uint64_t seen_index;
+  /*
+   * `MachineState.rewound_index` then
+   */
+  uint64_t rewound_index;
 };
 #define RAFTORAL__ENGINE__HISTORY_POSITION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__history_position__descriptor) \
-    , 0, 0 }
+    , 0, 0, 0, 0 }
 
 
 typedef enum {
@@ -3230,10 +3314,25 @@ struct  Raftoral__Engine__ParentExecution
    * from protocol level 9 on: it is in another shard, and has not recorded the child's start yet
    */
   protobuf_c_boolean is_unconfirmed;
+  /*
+   * From protocol level 10 on, for a parent in another shard.
+   */
+  /*
+   * the entry of its group that has sent the start
+   */
+  uint64_t sent_index;
+  /*
+   * the last one of that group then
+   */
+  Raftoral__Engine__Rewind *rewind;
+  /*
+   * a rewind has lost that entry
+   */
+  protobuf_c_boolean is_forgotten;
 };
 #define RAFTORAL__ENGINE__PARENT_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__parent_execution__descriptor) \
-    , 0, 0, NULL, NULL, 0,NULL, 0 }
+    , 0, 0, NULL, NULL, 0,NULL, 0, 0, NULL, 0 }
 
 
 struct  Raftoral__Engine__PendingChild
@@ -3683,10 +3782,14 @@ struct  Raftoral__Engine__PendingWorkflowTask
    * not 0: it is in no queue until then
    */
   int64_t deferred_milliseconds;
+  /*
+   * the started task times out no earlier
+   */
+  int64_t timeout_end_milliseconds;
 };
 #define RAFTORAL__ENGINE__PENDING_WORKFLOW_TASK__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_workflow_task__descriptor) \
-    , 0, 0, 0, 0, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0,NULL, 0,NULL, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0,NULL, 0,NULL, 0, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__PendingActivity
@@ -3803,10 +3906,18 @@ struct  Raftoral__Engine__PendingActivity
    * how often in a row the attempt has met a worker of an older SDK
    */
   int32_t deferral_count;
+  /*
+   * the lease of the started attempt ends no earlier
+   */
+  int64_t lease_end_milliseconds;
+  /*
+   * nor does its start-to-close timeout
+   */
+  int64_t timeout_end_milliseconds;
 };
 #define RAFTORAL__ENGINE__PENDING_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_activity__descriptor) \
-    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0 }
+    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__ActivityPause
@@ -3823,10 +3934,14 @@ struct  Raftoral__Engine__ActivityPause
    * from protocol level 10 on; not 0: the attempts are used up, and answers name this
    */
   uint64_t pause_id;
+  /*
+   * not 0: `started_index` of the attempt whose end nobody has seen. It may still report
+   */
+  uint64_t lapsed_index;
 };
 #define RAFTORAL__ENGINE__ACTIVITY_PAUSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__activity_pause__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__PendingTimer
@@ -3870,10 +3985,14 @@ struct  Raftoral__Engine__Partner
    * that group has been restored or recovered, so it may have forgotten the partner
    */
   protobuf_c_boolean is_rewound;
+  /*
+   * its last one
+   */
+  Raftoral__Engine__Rewind *rewind;
 };
 #define RAFTORAL__ENGINE__PARTNER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__partner__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__ENGINE__PARTNER_FATE__PARTNER_FATE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__ENGINE__PARTNER_FATE__PARTNER_FATE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, 0, NULL }
 
 
 /*
@@ -3889,10 +4008,14 @@ struct  Raftoral__Engine__SettleWaits
    * of the run when it asked; 0: no child had its slot
    */
   uint64_t lent_index;
+  /*
+   * from protocol level 10 on: the last one of its parent's group
+   */
+  Raftoral__Engine__Rewind *parent_rewind;
 };
 #define RAFTORAL__ENGINE__SETTLE_WAITS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__settle_waits__descriptor) \
-    , 0, 0,NULL, 0 }
+    , 0, 0,NULL, 0, NULL }
 
 
 /*
@@ -4152,6 +4275,44 @@ Raftoral__Engine__MachineState *
                       const uint8_t       *data);
 void   raftoral__engine__machine_state__free_unpacked
                      (Raftoral__Engine__MachineState *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__Rewind methods */
+void   raftoral__engine__rewind__init
+                     (Raftoral__Engine__Rewind         *message);
+size_t raftoral__engine__rewind__get_packed_size
+                     (const Raftoral__Engine__Rewind   *message);
+size_t raftoral__engine__rewind__pack
+                     (const Raftoral__Engine__Rewind   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__rewind__pack_to_buffer
+                     (const Raftoral__Engine__Rewind   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__Rewind *
+       raftoral__engine__rewind__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__rewind__free_unpacked
+                     (Raftoral__Engine__Rewind *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__TimeJump methods */
+void   raftoral__engine__time_jump__init
+                     (Raftoral__Engine__TimeJump         *message);
+size_t raftoral__engine__time_jump__get_packed_size
+                     (const Raftoral__Engine__TimeJump   *message);
+size_t raftoral__engine__time_jump__pack
+                     (const Raftoral__Engine__TimeJump   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__time_jump__pack_to_buffer
+                     (const Raftoral__Engine__TimeJump   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__TimeJump *
+       raftoral__engine__time_jump__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__time_jump__free_unpacked
+                     (Raftoral__Engine__TimeJump *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__RegisteredCode methods */
 void   raftoral__engine__registered_code__init
@@ -5577,6 +5738,25 @@ Raftoral__Engine__AdvanceExecution *
 void   raftoral__engine__advance_execution__free_unpacked
                      (Raftoral__Engine__AdvanceExecution *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__Presence methods */
+void   raftoral__engine__presence__init
+                     (Raftoral__Engine__Presence         *message);
+size_t raftoral__engine__presence__get_packed_size
+                     (const Raftoral__Engine__Presence   *message);
+size_t raftoral__engine__presence__pack
+                     (const Raftoral__Engine__Presence   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__presence__pack_to_buffer
+                     (const Raftoral__Engine__Presence   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__Presence *
+       raftoral__engine__presence__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__presence__free_unpacked
+                     (Raftoral__Engine__Presence *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ChangeSearchAttributes__AddedEntry methods */
 void   raftoral__engine__change_search_attributes__added_entry__init
                      (Raftoral__Engine__ChangeSearchAttributes__AddedEntry         *message);
@@ -6293,6 +6473,12 @@ typedef void (*Raftoral__Engine__AnnounceQuery_Closure)
 typedef void (*Raftoral__Engine__MachineState_Closure)
                  (const Raftoral__Engine__MachineState *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__Rewind_Closure)
+                 (const Raftoral__Engine__Rewind *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__TimeJump_Closure)
+                 (const Raftoral__Engine__TimeJump *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__RegisteredCode_Closure)
                  (const Raftoral__Engine__RegisteredCode *message,
                   void *closure_data);
@@ -6533,6 +6719,9 @@ typedef void (*Raftoral__Engine__Heartbeat_Closure)
 typedef void (*Raftoral__Engine__AdvanceExecution_Closure)
                  (const Raftoral__Engine__AdvanceExecution *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__Presence_Closure)
+                 (const Raftoral__Engine__Presence *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__ChangeSearchAttributes__AddedEntry_Closure)
                  (const Raftoral__Engine__ChangeSearchAttributes__AddedEntry *message,
                   void *closure_data);
@@ -6667,6 +6856,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__former_run__descriptor
 extern const ProtobufCMessageDescriptor raftoral__engine__raise_level__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__rewind__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__time_jump__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__registered_code__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__announce_code__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__split_group__descriptor;
@@ -6747,6 +6938,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__activity_target__descr
 extern const ProtobufCMessageDescriptor raftoral__engine__end_activity__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__heartbeat__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__advance_execution__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__presence__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__change_search_attributes__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__change_search_attributes__added_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor;

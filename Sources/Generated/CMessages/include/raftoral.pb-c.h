@@ -3225,10 +3225,14 @@ struct  Raftoral__StopClusterResponse
    * by a planned switch
    */
   protobuf_c_boolean is_stopped;
+  /*
+   * of the group's workflows
+   */
+  int64_t time_milliseconds;
 };
 #define RAFTORAL__STOP_CLUSTER_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__stop_cluster_response__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0 }
+    , 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0, 0 }
 
 
 /*
@@ -3562,10 +3566,14 @@ struct  Raftoral__GroupStatus
    * the node that sees the group so
    */
   uint64_t viewer_node_id;
+  /*
+   * only from a leader: an entry has waited for the disks for 20 s
+   */
+  protobuf_c_boolean is_stalled;
 };
 #define RAFTORAL__GROUP_STATUS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__group_status__descriptor) \
-    , 0, RAFTORAL__RAFT_ROLE__FOLLOWER, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0 }
+    , 0, RAFTORAL__RAFT_ROLE__FOLLOWER, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0 }
 
 
 /*

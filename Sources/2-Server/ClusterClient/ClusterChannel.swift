@@ -199,7 +199,9 @@ public final class ClusterChannel {
     private func timeout(of call: PendingCall, _ now: Nanoseconds) -> Nanoseconds? {
         guard let deadline = call.deadline else { return nil }
         let isAlone = call.kind == .once || set.peers.count == 1
-        return isAlone ? deadline - now : min(deadline - now, .milliseconds(limits.client.attemptMilliseconds))
+        // With slow disks, a write takes long at every peer.
+        let share = Nanoseconds.milliseconds(limits.client.attemptMilliseconds) << min(call.lateCount, 4)
+        return isAlone ? deadline - now : min(deadline - now, share)
     }
 
     private func record(_ failure: AttemptFailure, of peer: HostPort, since began: Nanoseconds, _ call: PendingCall) {
@@ -208,6 +210,7 @@ public final class ClusterChannel {
             set.failed(peer, now: now)
             askLater()
         }
+        if failure.status.code == .deadlineExceeded { call.lateCount += 1 }
         // It was well for a long time: whoever failed before that may be well again.
         guard now - began > .milliseconds(limits.client.attemptMilliseconds) else { return }
         call.tried = [peer]
@@ -345,6 +348,7 @@ private final class PendingCall {
     let deadline: Nanoseconds?
     var retriesUntil: Nanoseconds
     var tried: Set<HostPort> = []
+    var lateCount = 0
     var pauseCount: UInt64 = 0
     var mayHaveActed = false
     var hasProbed = false

@@ -14,6 +14,9 @@ package struct Attendance {
     /// Groups whose leader was not asked, although a follower hears it. It would step down without a majority.
     private(set) var unseenGroups: Set<GroupID> = []
 
+    /// Groups whose leader commits nothing, although a majority answers it.
+    package private(set) var stalledGroups: Set<GroupID> = []
+
     /// - Parameter views: the groups as the answering members see them.
     package init(answering: Set<NodeID>, refusing: Set<NodeID> = [], views: [GroupStatus]) {
         running = answering.union(views.flatMap { $0.replicas.filter(\.isConnected).map(\.nodeID) })
@@ -22,6 +25,7 @@ package struct Attendance {
         let viewers = Set(views.map(\.viewerNodeID))
         for (group, views) in Dictionary(grouping: views, by: \.groupID) {
             if let leader = views.ofLeader {
+                if leader.isStalled { stalledGroups.insert(group) }
                 guard group != .membership else { continue }
                 cutOff.formUnion(leader.replicas.filter(\.isCutOff).map(\.nodeID).filter(running.contains))
             } else if views.contains(where: { $0.hearsLeader && !viewers.contains($0.leaderNodeID) }) {
@@ -47,7 +51,7 @@ package struct Attendance {
         return max(0, voters.count(where: linked.contains) - majority)
     }
 
-    var isFlawless: Bool { cutOff.isEmpty && brokenLinks.isEmpty }
+    var isFlawless: Bool { cutOff.isEmpty && brokenLinks.isEmpty && stalledGroups.isEmpty }
 }
 
 extension GroupStatus {

@@ -44,7 +44,9 @@ extension ClusterStatusResponse {
         func margin(_ group: GroupID) -> Int {
             attendance.margin(of: group, voters: voters(of: group))
         }
-        let stopped = (workflowGroups + [.membership]).filter { margin($0) < 0 || !answering.contains(leader(of: $0)) }
+        let stopped = (workflowGroups + [.membership]).filter {
+            margin($0) < 0 || !answering.contains(leader(of: $0)) || attendance.stalledGroups.contains($0)
+        }
         for group in stopped {
             if margin(group) >= 0, voters(of: group).allSatisfy(attendance.refusing.contains) {
                 report.verdict += " Group \(group) refuses node \(nodeID), so calls between the groups fail."
@@ -53,7 +55,8 @@ extension ClusterStatusResponse {
             let effect =
                 group == .membership ? "nodes and groups cannot be changed" : "its workflows cannot make progress"
             let lost = silent.filter { voters(of: group).contains($0.nodeID) }
-            report.verdict += " Group \(group) has no \(margin(group) < 0 ? "majority" : "leader"), so \(effect)."
+            let lack = attendance.stalledGroups.contains(group) ? "majority that stores anything" : "leader"
+            report.verdict += " Group \(group) has no \(margin(group) < 0 ? "majority" : lack), so \(effect)."
             guard margin(group) < 0 else { continue }
             report.lacksMajority = true
             report.notes.append(

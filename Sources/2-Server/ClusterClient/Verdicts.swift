@@ -48,6 +48,10 @@ extension ClusterStatusResponse {
             report.notes.append("An election takes a moment. If this lasts, check that the nodes reach each other.")
             return report
         }
+        guard !attendance.stalledGroups.contains(.firstWorkflows) else {
+            report.verdict = "\(answer), but no majority stores anything, so workflows cannot make progress."
+            return report
+        }
         report.health = silent.isEmpty && attendance.isFlawless ? .well : .warning
         let tolerance =
             switch spareCount {
@@ -77,7 +81,10 @@ extension ClusterStatusResponse {
         let lost = silent.filter {
             !attendance.refusing.contains($0.nodeID) && !attendance.unseenGroups.contains($0.group)
         }
-        return cutOff + broken
+        let stalled = attendance.stalledGroups.ordered().map {
+            "The writes of group \($0) do not end: check the disks of its voters. It continues as soon as a majority of them works."
+        }
+        return stalled + cutOff + broken
             + lost.map { lost in
                 guard let new = members.last(where: { $0.address == lost.address && answering.contains($0.nodeID) })
                 else {

@@ -12,6 +12,8 @@ import XCTest
 /// The steps between a connection and a handler, over a loopback reactor.
 final class RouterTests: XCTestCase {
     private final class Member: RoutedGroup {
+        let isSlow = false
+        let slack: Nanoseconds = 0
         let clusterID = "cluster"
         let leader: NodeID = 1
         var isLeader = false

@@ -14,6 +14,9 @@ import XCTest
 /// A group of one member without Raft, with a state store in memory. The test decides when proposals are applied, and whether this
 /// node leads.
 final class TestGroup: Group {
+    let isSlow = false
+    let isBehindClocks = false
+    let spell: ServiceSpell? = nil
     private(set) var machine: EngineMachine
     lazy var runs = Runs(self, machine)
     private(set) var store: GroupStore

@@ -19,10 +19,10 @@ extension Cluster {
         }
         node.phase = .draining
         listener.close()
-        for service in services { service.drain() }
         health.leave()
         var isDrained = false
         server.drain(grace: deadline - min(deadline, node.clock.now)) { isDrained = true }
+        for service in services { service.drain() }
         handOverLeadership()
         // The poll of an idle queue would take the whole grace. Those of a busy queue get their tasks first.
         let pollTimer = node.clock.schedule(after: .milliseconds(node.limits.node.farewellMilliseconds)) { [server] in

@@ -136,6 +136,7 @@ public final class Cluster {
         (localGroup.fence, localGroup.admission) = (fence, router.admission)
         router.answers.lease = fence
         fence.reportProblems()
+        time.reportProblems()
     }
 
     // MARK: - For the wiring
@@ -431,10 +432,12 @@ public final class Cluster {
     private func tick() {
         let now = node.clock.now
         for group in groups {
-            answers.append(contentsOf: group.tick(now: now) { disk.unansweredReason(group, now) })
+            answers.append(
+                contentsOf: group.tick(now: now, disks: disk.forElections(now)) { disk.unansweredReason(group, now) })
             refuseUnreachableReads(of: group)
             node.metrics.sample(group)
         }
+        localGroup.followSpell()
         replicas.tick()
         fenceKeeper.tick()
         fence.watch()
@@ -472,6 +475,7 @@ public final class Cluster {
         peers.forgetFoundAddresses(now)
         peers.watchLinks(now)
         disk.watch(now)
+        time.watch()
         admission.tick(now: now)
         watch.watch(now)
         search.watch(now)

@@ -4,7 +4,7 @@ import RaftoralTransport
 
 /// Whether this node is fit to serve: each of its groups has a leader, and the node keeps confirming by linearizable reads
 /// that its state is as new as everything acknowledged anywhere. A node that stays unfit sends its clients away.
-/// Among several groups it is enough that the node can serve its own workflow group, or forward to another one.
+/// Once it has started, it needs no group 0. Among several groups it is enough that the node can serve its own workflow group, or forward to another one.
 ///
 /// Checks the groups on every tick, and retries reads that got no answer. Timeouts are counted in ticks, because a blocked
 /// event loop says nothing about the health of peers and disks.
@@ -71,7 +71,9 @@ final class Readiness {
     var reasonsBesideFence: [String] {
         if node.phase != .running { return ["the node is shutting down"] }
         if reconciler.isRemoved { return ["the node was removed from the cluster"] }
-        var reasons = groups.compactMap(reason)
+        // Only changes of the members need group 0.
+        let works = local.servesOwnGroup && hasStarted(.membership) && reason(local.raft) == nil
+        var reasons = works && groups[0].damage == nil ? [] : groups.compactMap(reason)
         // Whoever replaces one disk after the other waits for readiness.
         if let former = reconciler.replacements.awaitedPredecessor {
             reasons.append("the node has not replaced node \(former) yet")
@@ -123,6 +125,7 @@ final class Readiness {
     private func reason(_ group: RaftGroup) -> String? {
         if group.damage != nil { return group.damageReason }
         if group.leader == .none { return "group \(group.id) has no leader" }
+        if disk.stalls(group) { return "group \(group.id) commits nothing, because disks do not end their writes" }
         guard let state = states[group.id], state.isCaughtUp else { return "group \(group.id) has not caught up" }
         return state.heldUpTicks >= stalledTicks ? "group \(group.id) waits for its state store" : nil
     }
@@ -211,11 +214,16 @@ final class Readiness {
         if !wasDismissing {
             node.log(.warning, "the node is not ready, and sends its clients away", ["reason": "\(text)"])
         }
+        if !wasDismissing { for service in services { service.endLongPolls() } }
         let message = fence.isStopped ? text : "node \(node.id) cannot serve (\(text)): ask another node"
         server.dismissal = GRPCStatus(.unavailable, message)
     }
 
-    private var stalledTicks: UInt64 { ticks(node.limits.node.stalledMilliseconds) }
+    /// Clients gain nothing by leaving a slow node, unless the leader's disk is better.
+    private var stalledTicks: UInt64 {
+        let hasBetterLeader = !local.isLeader && disk.isHealthy(local.leader)
+        return ticks(node.limits.node.stalledMilliseconds + (hasBetterLeader ? 0 : local.slack / 1_000_000))
+    }
 
     private func ticks(_ milliseconds: UInt64) -> UInt64 { max(1, milliseconds / node.limits.raft.tickMilliseconds) }
 }

@@ -28,11 +28,14 @@ package final class Route<Request: MethodRequest> {
     /// Unlike Temporal's API, it can name a run without its workflow id.
     let isOwnAPI: Bool
     let isRelayable: Bool
+    let isHeartbeat: Bool
     let handler: (any ServiceCall, Request) -> Void
     /// Runs on each node that the call passes, before it is forwarded or handled. False: the call has its answer.
     package var screen: ((any ServiceCall, Request) -> Bool)?
     /// Answers an encoded request that is refused, instead of the plain refusal.
     package var refuse: ((any ServiceCall, RequestRefusal, [UInt8]) -> Void)?
+    /// Ends a long poll that waits in another group when this node stops. Nil: the request is no long poll.
+    package var emptyAnswer: ((Request) -> [UInt8]?)?
     /// Gets the leader's encoded answer when the caller has gone meanwhile.
     package var abandon: (([UInt8]) -> Void)?
     /// Completes a report that names no namespace, before the caller's role is checked. `find` gives an empty name unless this
@@ -49,6 +52,7 @@ package final class Route<Request: MethodRequest> {
         needsLease = method.needsLease
         (kind, countsForQuota) = (method.loadKind, method.countsForQuota)
         isOwnAPI = !method.path.hasPrefix("/temporal.")
+        isHeartbeat = method.isHeartbeat
         isRelayable = MemberRelay.paths.contains(method.path)
         if method.node == .leader, !isOwnAPI {
             timeoutMilliseconds = TimedCall.timeoutMillisecondsDefault

@@ -16,7 +16,9 @@ extension Router {
             return groups.server.receive(call, forwarded, routing, route, self)
         }
         let call = RelayedCall(call, id: forwarded.callID, copy: forwarded.copy, isForwarded: true)
-        guard let route, route.method.node == .leader || MemberRelay.paths.contains(route.method.path) else {
+        guard let route,
+            route.method.node == .leader || route.method.isHeartbeat || MemberRelay.paths.contains(route.method.path)
+        else {
             return call.fail(.unimplemented, "\(forwarded.method.prefix(256)) is answered by every node")
         }
         do {
@@ -24,6 +26,11 @@ extension Router {
         } catch {
             call.fail(.invalidArgument, "\(error)")
         }
+    }
+
+    /// A lease must not wait for this node's disk. Among several groups, `RoutedCall` decides that.
+    func forwardsHeartbeat(_ call: any ServiceCall) -> Bool {
+        group.isSlow && !isAmongGroups && !call.isForwarded && group.protocolLevel >= Version.applicationsLevel
     }
 
     /// Has the leader answer the call. Tries again with the next leader, as long as the caller waits.

@@ -15,6 +15,10 @@ package protocol RoutedGroup: AnyObject {
     var protocolLevel: UInt32 { get }
     /// False once the node shuts down.
     var isRunning: Bool { get }
+    /// Commits take unusually long here.
+    var isSlow: Bool { get }
+    /// What that adds to a deadline around a write.
+    var slack: Nanoseconds { get }
     func makeRequestID() -> String
 }
 
@@ -35,7 +39,14 @@ package final class Router {
     package var rangeOfNumber: (UInt32) -> HashRange? = { _ in nil }
     /// The cluster has, or had, a node outside group 1. So all nodes understand `CallRouting`. Set it after `serveGroups`.
     package var isAmongGroups = false
+    #if WITHOUT_INJECTED_BUGS
+    package var bugs: RoutingBugs {
+        get { RoutingBugs() }
+        set {}
+    }
+    #else
     package var bugs = RoutingBugs()
+    #endif
     /// Runs the body once this node has everything that was acknowledged before, or fails the call.
     package var catchUp: (any ServiceCall, @escaping () -> Void) -> Void = { $1() }
     /// The same for the members and groups of the cluster.
@@ -108,9 +119,11 @@ package final class Router {
         // The calls that go to the leader, such as polls, cause no event in their caller's name.
         let causesEvents = route.method.audit.writes && route.method.node == .any
         let isSheddable = route.kind == .start && route.method.node == .any && route.method.path.hasPrefix("/temporal.")
+        let isPoll = route.method.isTemporalPoll
         server.unary(route.method.path) { [self] call, bytes in
             if isSheddable, shed(call, bytes, needing: route.method.role) { return }
             if causesEvents, let identify { call.principal = call.authorization?.principal ?? identify(call.caller) }
+            if isPoll { call.emptyAnswer = [] }
             decode(call, bytes, route, check)
         }
         encodedRoutes[route.method.path] = { $0.decode($1, $2, route, check) }
@@ -168,6 +181,7 @@ package final class Router {
         {
             return
         }
+        if leavesForGroup, let answer = route.emptyAnswer?(request) { (call as? UnaryCall)?.emptyAnswer = answer }
         var call = call
         if let timeout = route.timeoutMilliseconds, call.deadline == nil {
             call = TimedCall(call, timeoutMilliseconds: timeout, environment.clock)
@@ -361,7 +375,9 @@ package final class Router {
             }
         }
         guard route.screen?(call, request) ?? true else { return }
-        if route.method.node == .leader, !group.isLeader { return forward(call, request, route) }
+        if route.method.node == .leader || route.isHeartbeat && forwardsHeartbeat(call), !group.isLeader {
+            return forward(call, request, route)
+        }
         if route.method.needsRuns, obstacleToRuns() != nil {
             let deadline = environment.clock.now + .milliseconds(limits.node.proposalTimeoutMilliseconds)
             return call.hold(while: obstacleToRuns, until: deadline, environment.clock) { [self] in

@@ -36,6 +36,8 @@ public class ServerCall: HTTP2Stream {
     package final var record: (any CallRecord)?
     /// The authenticated caller as histories record it. The router sets it.
     package final var principal: [UInt8] = []
+    /// A long poll gets this instead of `UNAVAILABLE` when the server shuts down.
+    package final var emptyAnswer: [UInt8]?
 
     public final var path: String { route.path }
     package final var need: RoutePolicy.Need { route.policy.need }
@@ -164,6 +166,13 @@ public class ServerCall: HTTP2Stream {
 
     /// The status goes out after the messages that wait; nothing can be added.
     final func conclude(_ status: GRPCStatus, prepared: PreparedFailure? = nil) {
+        if status.code == .unavailable, let emptyAnswer, answer == .nothing,
+            (connection as? ServerConnection)?.isServerDraining == true,
+            begin()
+        {
+            queue(emptyAnswer)
+            return conclude(.ok)
+        }
         let action = answer.finish()
         guard action != .ignore else { return }
         self.status = status

@@ -248,6 +248,8 @@ final class ServerConnection: HTTP2Connection {
         for case let call as ServerCall in streams where call.route.policy.dismissal == .fails { call.cancel(status) }
     }
 
+    var isServerDraining: Bool { server.isDraining }
+
     private func sendAway() {
         guard drain == .none else { return }
         context.counters.dismissedConnectionCount += 1

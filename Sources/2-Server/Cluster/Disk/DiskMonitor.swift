@@ -15,6 +15,10 @@ final class DiskMonitor {
     private var reported = DiskCondition.healthy
     /// When the last slow write ended.
     private var lastSlowWrite: Nanoseconds?
+    private var lastWrite: Nanoseconds = 0
+    /// Without a leader, peers are silent for whole rounds.
+    private var slowPeerUntil: Nanoseconds = 0
+    private static let slowPeerMemoryMilliseconds: UInt64 = 30_000
     private var lookedForSpaceAt: Nanoseconds = 0
     private var nextTickAt = Nanoseconds.max
     /// The last time in which the loop did not run.
@@ -111,14 +115,29 @@ final class DiskMonitor {
     func recordWrite(took time: Nanoseconds) {
         let now = node.clock.now
         if isSlow(time, now) { lastSlowWrite = now }
+        lastWrite = diskTime(of: time, now)
+        for group in groups { group.pace.delays.record(lastWrite, now: now) }
+    }
+
+    func forElections(_ now: Nanoseconds) -> ElectionPace.Disks {
+        let inFlight = writes.writingSince.map { diskTime(of: now - min(now, $0), now) }
+        return .init(
+            ownWrite: max(lastWrite, inFlight ?? 0), isWriting: inFlight != nil, hasSlowPeer: now < slowPeerUntil)
+    }
+
+    /// The group has a leader, which is this node, and commits nothing. A full disk has its own report.
+    func stalls(_ group: RaftGroup) -> Bool { group.isLeader && group.pace.isStalled && fullDisk(of: group) == nil }
+
+    private func isSlow(_ write: Nanoseconds, _ now: Nanoseconds) -> Bool {
+        diskTime(of: write, now) >= .milliseconds(node.limits.node.slowWriteMilliseconds)
     }
 
     /// The end of a write is seen by the loop: the time in which that stood still is no fault of the disk.
-    private func isSlow(_ write: Nanoseconds, _ now: Nanoseconds) -> Bool {
+    private func diskTime(of write: Nanoseconds, _ now: Nanoseconds) -> Nanoseconds {
         let begin = now - min(now, write)
         let standstills = [standstill, nextTickAt..<max(now, nextTickAt)]
         let stood = standstills.reduce(0) { $0 + $1.clamped(to: begin..<now).nanoseconds }
-        return write >= .milliseconds(node.limits.node.slowWriteMilliseconds) + stood
+        return write - min(write, stood)
     }
 
     /// Between the time of a tick and its coming the loop was blocked, or the whole process stopped.
@@ -137,6 +156,7 @@ final class DiskMonitor {
             (peerProblems[peer], damagedSince[peer]) = (nil, nil)
         } else if peers.isMember(peer) {
             peerConditions[peer] = condition
+            if condition == .slow { slowPeerUntil = node.clock.now + .milliseconds(Self.slowPeerMemoryMilliseconds) }
             damagedSince[peer] = condition == .damaged ? damagedSince[peer] ?? node.clock.now : nil
             let text = problem.unicodeScalars.prefix(Self.problemLengthMax).filter { $0.value >= 32 }
             peerProblems[peer] = text.isEmpty ? nil : String(String.UnicodeScalarView(text))
@@ -232,15 +252,21 @@ final class DiskMonitor {
             (peerConditions[peer], peerProblems[peer], damagedSince[peer]) = (nil, nil, nil)
         }
         let condition = ownCondition(now)
-        if condition != reported { report(condition) }
+        let isNew = condition != reported
+        if isNew { report(condition) }
         if now >= lookedForSpaceAt + .milliseconds(node.limits.node.fullDiskRetryMilliseconds) {
             lookedForSpaceAt = now
             durableLog.lookForSpace()
             reserve.measure()
         }
-        guard condition != .healthy else { return }
+        // Peers with equally slow disks say so a moment later.
+        guard condition != .healthy, condition != .slow || !isNew else { return }
         for group in groups where group.isLeader {
-            var successor = group.successor { isHealthy($0) }
+            // Where several disks are slow, one that seems healthy may only have been idle, and an election takes long.
+            let needsProof = condition == .slow && now < slowPeerUntil
+            var successor = group.successor {
+                isHealthy($0) && (!needsProof || group.progress(of: $0)?.match ?? 0 > group.log.lastIndex)
+            }
             // A slow or full leader is better than one that applies nothing.
             if successor == nil, group.damage != nil { successor = group.successor { damagedSince[$0] == nil } }
             guard let successor else { continue }

@@ -105,7 +105,7 @@ final class FenceKeeper {
             knowsLeases: source != nil && group.protocolLevel >= Version.guaranteesLevel,
             unconfirmedNodeIDs: open,
             confirmedNodeIDs: holders.filter { group.raft.members.contains($0) && !open.contains($0) },
-            isStopped: fence.state.stop?.successor == "")
+            isStopped: fence.state.stop?.successor == "", timeMilliseconds: group.estimatedMilliseconds)
     }
 
     private func stop(_ call: any ServiceCall, _ request: StopClusterRequest) {

@@ -11,13 +11,13 @@ import RaftoralBase
 /// - After all nodes were down, no voter knows the time, and only the clocks of the machines say how long that was. The
 ///   new leader uses the median of the voters' times of day (of an even number, the earlier one of the middle two), but
 ///   never a time before the newest one in the log. Waits that have expired in the meantime end at once.
-/// - One wrong clock among three changes nothing.
+/// - One clock among three that is ahead changes nothing. One that is behind may decide, until `ClockCheck` corrects that.
 /// - After all nodes were down, wrong clocks on a majority look like a long outage. So does a wrong clock of a cluster
 ///   of one node. Start nodes only after the clock has been set (`After=time-sync.target`).
 /// - If the clock was ahead when the cluster began, timestamps stay ahead for a long time. Durations are right anyway.
 /// - A virtual machine does not notice when its host pauses it, because its clocks stop as well. If this happens to all
-///   nodes at once, waits end later, by up to the length of the pause. The time of day then corrects this by 1 % of the
-///   elapsed time. To correct it at once, restart all nodes together.
+///   nodes at once, waits end later, by up to the length of the pause. `ClockCheck` corrects a long pause, and the time
+///   of day a short one, by 1 % of the elapsed time.
 struct ClusterClock {
     /// What is to be added to the monotonic clock, in nanoseconds.
     private var offset: Int64 = 0

@@ -12,6 +12,11 @@ final class ClusterTime {
     private let peers: PeerTable
     private(set) var clock: ClusterClock
     private var logClock = LogClock()
+    private var check = ClockCheck()
+    /// What this node's time of day lacks to that of a majority. The group's time approaches their sum.
+    private var correctionMilliseconds: Int64 = 0
+    /// Until then, the time that this node has guessed after its restart is in doubt.
+    private var doubtedUntil: Nanoseconds = 0
 
     init(node: NodeContext, groups: [RaftGroup], peers: PeerTable, clock: ClusterClock? = nil) {
         self.node = node
@@ -30,9 +35,12 @@ final class ClusterTime {
         }
         let wasKnown = clock.isKnown
         let time = clock.lead(
-            at: node.clock.continuousNow, wall: wall, newest: group.newestTime.workflows,
+            at: node.clock.continuousNow, wall: wall &+ correctionMilliseconds, newest: group.newestTime.workflows,
             voters: group.configuration.voters)
         if !wasKnown {
+            if node.incarnation > 1 {
+                doubtedUntil = node.clock.continuousNow + .milliseconds(ClockCheck.loneTrustMilliseconds)
+            }
             node.log(.debug, "the time of day says what time it is for workflows", ["milliseconds": "\(time)"])
             node.configuration.observer?.guessedTime(node: node.id)
         }
@@ -77,14 +85,59 @@ final class ClusterTime {
         switch message.kind {
         case .heartbeat, .voteResponse, .preVoteResponse:
             return clock.told(at: node.clock.continuousNow, wall: node.clock.wallMilliseconds)
+        case .heartbeatResponse: return -max(1, node.clock.wallMilliseconds)
         default: return 0
         }
     }
 
     func recordTime(_ told: Int64, of peer: NodeID) {
         guard told != 0, peers.isMember(peer) else { return }
+        if told < 0 { check.record(0 &- told, of: peer, at: node.clock.continuousNow) }
         // A leader that knows the time does not take it from others.
         if clock.isKnown, groups[1].isLeader { return }
         clock.heard(told, from: peer, at: node.clock.continuousNow)
+    }
+
+    // MARK: - Checking the time
+
+    var isBehindClocks: Bool { check.behindSince != nil }
+
+    /// Called a few times a second.
+    func watch() {
+        let (group, now, wall) = (groups[1], node.clock.continuousNow, node.clock.wallMilliseconds)
+        guard group.isLeader, clock.isKnown else {
+            (check, correctionMilliseconds) = (ClockCheck(), 0)
+            return
+        }
+        let (voters, time) = (group.configuration.voters, stampMilliseconds(for: group))
+        check.record(wall, of: node.id, at: now)
+        let agreed = voters.count > 1 || now < doubtedUntil ? check.agreedMilliseconds(of: voters, at: now) : nil
+        // Readings are late by their way, and one of two clocks proves nothing. So they only protect a time that they confirm.
+        let bound = ClockCheck.clockDifferenceMillisecondsMax.magnitude
+        let isOutvoted = agreed.map { ($0 &- wall).magnitude > bound && ($0 &- time).magnitude <= bound } ?? false
+        correctionMilliseconds = isOutvoted ? (agreed ?? wall) &- wall : 0
+        guard check.catchesUp(from: time, to: agreed, at: now), let agreed else { return }
+        reached("a group's time catches up with its clocks")
+        _ = clock.lead(at: now, wall: agreed, newest: agreed, voters: voters)
+        node.log(.warning, "the time of the workflows catches up with the clocks", ["milliseconds": "\(agreed - time)"])
+        node.configuration.observer?.guessedTime(node: node.id)
+    }
+
+    func reportProblems() { node.problems.add("clock") { [weak self] in self?.problem.map { [$0] } ?? [] } }
+
+    private var problem: String? {
+        let wall = node.clock.wallMilliseconds
+        let lead = wall &- clock.told(at: node.clock.continuousNow, wall: wall)
+        guard clock.isKnown, groups[1].leader != .none, lead.magnitude > ClockCheck.clockDifferenceMillisecondsMax
+        else { return nil }
+        let otherwise =
+            lead < 0
+            ? "timers and schedules are early, and the group's time falls back only slowly"
+            : groups[1].configuration.voters.count > 1
+                ? "the group catches up once a majority of its clocks agrees"
+                : "restart the voter, so that it catches up"
+        return
+            "its clock is \(lead.magnitude / 1_000) s \(lead < 0 ? "behind" : "ahead of") the time of group \(groups[1].id): "
+            + "correct the clock. If it is right, \(otherwise)"
     }
 }

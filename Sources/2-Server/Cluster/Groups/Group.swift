@@ -27,6 +27,12 @@ package protocol Group: AnyObject {
     var takesCommands: Bool { get }
     /// False on a spare node, on a new node of a split, and while a recovered state has namespaces that have moved.
     var servesOwnGroup: Bool { get }
+    /// Commits take unusually long here.
+    var isSlow: Bool { get }
+    /// Nil unless this node leads.
+    var spell: ServiceSpell? { get }
+    /// This node leads, and its time is about to catch up with the voters' clocks.
+    var isBehindClocks: Bool { get }
     /// Nil for a group without a fence.
     var attempts: AttemptGate? { get }
     /// What is wrong with this node's disk; nil when it is healthy.
@@ -83,6 +89,8 @@ package protocol GroupService: AnyObject {
     func finishWork() -> Bool
     /// The node shuts down, and answers the calls in flight. Calls that wait long should go to another node.
     func drain()
+    /// The node is about to send its clients away. SDKs take an error as final once a call has waited for long.
+    func endLongPolls()
     func stop()
     /// Why the node is not ready; nil when this service is.
     var unreadyReason: String? { get }
@@ -97,6 +105,7 @@ extension GroupService {
     package func reconcile(now: Nanoseconds) {}
     package func finishWork() -> Bool { true }
     package func drain() {}
+    package func endLongPolls() {}
     package func stop() {}
     package var unreadyReason: String? { nil }
     package func collect(into exposition: inout Exposition) {}

@@ -22,6 +22,7 @@ final class LocalGroup: Group, RoutedGroup {
     var newestCommittedPlan: GroupID?
     private var deferred: [() -> Void] = []
     private var isRunningDeferred = false
+    private var lastSpell = ServiceSpell()
 
     init(
         _ raft: RaftGroup, node: NodeContext, peers: PeerTable, disk: DiskMonitor, time: ClusterTime, store: GroupStore?
@@ -58,6 +59,18 @@ final class LocalGroup: Group, RoutedGroup {
     var takesCommands: Bool {
         raft.damage == nil && servesOwnGroup && disk.fullDisk(of: raft) == nil && fence?.mayServe != false
     }
+    var isSlow: Bool { raft.pace.widestSlack(at: node.clock.now) > 0 }
+    var slack: Nanoseconds { raft.pace.slack(at: node.clock.now) }
+    var isBehindClocks: Bool { time.isBehindClocks }
+    /// The time of the workflows, also on a follower.
+    var estimatedMilliseconds: Int64 { time.estimate(for: raft).workflows }
+    var spell: ServiceSpell? {
+        followSpell()
+        return isLeader ? lastSpell : nil
+    }
+
+    func followSpell() { lastSpell.follow(self) }
+
     var attempts: AttemptGate? { fence?.attempts }
     var storeByteCount: UInt64 { disk.reserve.storeByteCount }
     var diskProblem: String? { disk.problem(node.clock.now) }
@@ -77,7 +90,8 @@ final class LocalGroup: Group, RoutedGroup {
         let now = node.clock.now
         let silence = now - max(peers.lastHeard[member] ?? 0, raft.leadingSince)
         if let since = disk.damagedSince[member] { return max(silence, now - max(since, raft.leadingSince)) }
-        return disk.isHealthy(member) ? silence : max(silence, raft.standstill(of: member, now))
+        let standstill = disk.isHealthy(member) ? 0 : raft.standstill(of: member, now)
+        return max(silence, standstill - min(standstill, slack))
     }
 
     // MARK: - Proposals

@@ -16,6 +16,8 @@ final class RaftGroup {
 
     var proposals = PendingProposals()
     var reads = PendingReads()
+    var pace = CommitPace()
+    private var elections = ElectionPace()
 
     /// The context of a Raft message. No node sends nearly as much.
     private static let contextByteCountMax = 256
@@ -155,15 +157,24 @@ final class RaftGroup {
     // MARK: - In
 
     /// Returns what ends without an answer of the group, with the reason.
-    func tick(now: Nanoseconds, unansweredReason: () -> String) -> [CallerAnswer] {
-        core.tick()
+    func tick(now: Nanoseconds, disks: ElectionPace.Disks = .init(), unansweredReason: () -> String) -> [CallerAnswer] {
+        let tick = Nanoseconds.milliseconds(limits.raft.tickMilliseconds)
+        let timeout = tick * UInt64(limits.raft.electionTicks)
+        if elections.passesTick(role: core.role, hasLeader: leader != .none, term: core.term, disks, timeout: timeout) {
+            core.tick()
+        }
+        pace.tick(
+            tick, term: leader == .none ? nil : core.term, last: core.lastIndex,
+            done: min(core.commitIndex, log.lastIndex), now: now)
+        let pacedNow = now - min(now, pace.slack(at: now))
         quietTickCount += 1
         // A proposal that many later ones have overtaken is lost, and would soon hold up new ones.
         let isPassed = proposals.distance(to: proposals.latestSequence) > machine.recognisedProposalCount / 2
         let patience = Nanoseconds.milliseconds(limits.node.proposalRetryMilliseconds) / (isPassed ? 8 : 1)
-        proposals.proposeAgain(proposedBefore: now &- min(now, patience), countMax: 1024)
-        let expiredProposals = proposals.expire(now: now)
-        let expiredReads = reads.expire(now: now)
+        proposals.proposeAgain(
+            proposedBefore: now &- min(now, patience + (isLeader ? now - pacedNow : 0)), countMax: 1024)
+        let expiredProposals = proposals.expire(now: pacedNow)
+        let expiredReads = reads.expire(now: pacedNow)
         if expiredProposals.isEmpty, expiredReads.isEmpty { return [] }
         let reason = unansweredReason()
         return expiredProposals.map { CallerAnswer($0, .failure(.outcomeUnknown(reason))) }

@@ -33,6 +33,8 @@ package protocol StateMachine: AnyObject {
     var logMilliseconds: Int64 { get }
     /// Whether the machine's protocol level allows entries whose two times differ.
     var keepsTwoTimes: Bool { get }
+    /// The time since which `span` milliseconds have elapsed. Jumps of the time do not count, because deletions go by it.
+    func time(_ span: Int64, before now: Int64) -> Int64
     /// How far the sequences of a node's proposals may be ahead of one that is still to be recognised as a repetition.
     var recognisedProposalCount: UInt64 { get }
     /// The machine of the archived group applies each `FenceEntry` to this, and stores it. `didRewind` clears it.
@@ -58,6 +60,8 @@ package protocol StateMachine: AnyObject {
     func begin(level: UInt32, milliseconds: Int64, random: inout SeededRandom)
     /// A restore or a recovery continues from this state at `index`. The old cluster may have applied further entries.
     func didRewind(to index: LogIndex)
+    /// That rewind has left out so many indexes after the last entry that it has kept.
+    func didSkip(indexCount: UInt64)
     /// A recovery continues from this state as `group`, which had these parts of spread namespaces. Those that it lacks begin empty.
     func replaceLostShards(_ shards: [NamespacePlace], of group: GroupID, at index: LogIndex)
     /// Nil if the group has never taken part in a split.
@@ -100,10 +104,12 @@ extension StateMachine {
     package func didStore() {}
     package var logMilliseconds: Int64 { newestMilliseconds }
     package var keepsTwoTimes: Bool { false }
+    package func time(_ span: Int64, before now: Int64) -> Int64 { now - span }
     package var newestTime: EntryTime { EntryTime(workflows: newestMilliseconds, log: logMilliseconds) }
     package var isNearlyFull: Bool { false }
     package var fence: FenceState { FenceState() }
     package func didRewind(to index: LogIndex) {}
+    package func didSkip(indexCount: UInt64) {}
     package var split: SplitState? { nil }
     package func replaceLostShards(_: [NamespacePlace], of _: GroupID, at _: LogIndex) {}
     package var ownedNamespaces: [NamespacePlace] { [] }

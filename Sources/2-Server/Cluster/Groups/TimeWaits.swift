@@ -53,7 +53,7 @@ final class TimeWaits {
         if group.leadMilliseconds > 0 { _ = time.estimate(for: group.raft) }
         guard !waits.isEmpty else { return }
         let (applied, now) = (group.raft.machine.logMilliseconds, node.clock.now)
-        let isOver = { (wait: Wait) in wait.milliseconds <= applied || now >= wait.deadline }
+        let isOver = { (wait: Wait) in wait.milliseconds <= applied || now >= wait.deadline + group.slack }
         let over = waits.filter(isOver)
         waits.removeAll(where: isOver)
         for wait in over { wait.completion(wait.milliseconds <= applied ? .success(()) : .failure(delay(of: group))) }

@@ -286,6 +286,6 @@ extension ClusterService {
             groupID: group.id, role: group.role, term: group.core.term, leaderNodeID: group.leader,
             commitIndex: group.core.commitIndex, appliedIndex: group.appliedIndex, firstIndex: group.log.firstIndex,
             lastIndex: group.core.lastIndex, appliedDigest: String(group.appliedDigest, radix: 16), replicas: replicas,
-            viewerNodeID: node.id)
+            viewerNodeID: node.id, isStalled: disk.stalls(group))
     }
 }

@@ -104,7 +104,7 @@ final class PeerTable {
     /// Whether the peer adds nothing to the majority of a group that this node leads.
     func isCutOff(_ peer: NodeID, from group: RaftGroup, _ now: Nanoseconds) -> Bool {
         guard group.isLeader, peer != node.id, group.configuration.isVoter(peer) else { return false }
-        let last = min(lastFollowed[peer] ?? 0, group.standstills[peer]?.since ?? now)
+        let last = min(lastFollowed[peer] ?? 0, (group.standstills[peer]?.since ?? now) + group.pace.slack(at: now))
         return now >= max(last, group.leadingSince) + .milliseconds(node.limits.node.stalledMilliseconds)
     }
 

@@ -109,7 +109,8 @@ public final class ClusterRecovery {
                         index: group.group == .membership ? group.last.index + 1 : index,
                         term: max(group.last.term, group.hardState.term) + 1),
                     digest: group.digest,
-                    machine: group.group == .membership ? MembershipMachine(state) : group.machine)
+                    machine: group.group == .membership ? MembershipMachine(state) : group.machine,
+                    last: group.last.index)
             }, laterMembership: state)
         try await cluster.write(to: next, schema: schema, disk: disk, work: work, limits: limits)
         try onStorage { () throws(StorageError) in try dataDirectory.use(next, as: new) }

@@ -51,7 +51,7 @@ public enum ClusterRestore {
             id: .membership, position: LogPoint(index: 1, term: 1), digest: 0, machine: MembershipMachine(members))
         let restored = NewCluster.Group(
             id: group, position: LogPoint(index: index, term: head.term + 1), digest: state.head.digest,
-            machine: machine)
+            machine: machine, last: head.index)
         // Only a group that returns alone skips indexes. The files of one folder fit together, but single files may not.
         let mayBeOlder =
             index > head.index + 1 || refounding != nil && members.record(of: group)?.origin != replica.origin

@@ -13,6 +13,8 @@ struct NewCluster {
         var position: LogPoint
         var digest: UInt64
         var machine: any StateMachine
+        /// The last entry that the state has.
+        var last: LogIndex = 0
     }
 
     var identity: NodeIdentity
@@ -40,6 +42,7 @@ struct NewCluster {
         do throws(NodeError) {
             for group in groups {
                 group.machine.didRewind(to: group.position.index)
+                group.machine.didSkip(indexCount: group.position.index.rawValue - group.last.rawValue - 1)
                 if let shards = laterMembership?.lastShards(of: group.id), !shards.isEmpty {
                     group.machine.replaceLostShards(shards, of: group.id, at: group.position.index)
                 }

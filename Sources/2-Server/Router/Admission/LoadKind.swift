@@ -44,6 +44,10 @@ extension Method {
             && ["Get", "List", "Describe", "Search", "Export", "Poll"].contains { [name] in name.hasPrefix($0) }
     }
 
+    var isHeartbeat: Bool { role == .worker && name == "RecordActivityTaskHeartbeat" }
+    /// Its caller asks again after an empty message.
+    var isTemporalPoll: Bool { path.hasPrefix("/temporal.") && name.hasPrefix("Poll") }
+
     private static let starts: Set<Substring> = [
         "StartWorkflow", "StartWorkflowExecution", "SignalWithStartWorkflowExecution", "ExecuteMultiOperation",
         "StartActivityExecution", "StartNexusOperationExecution",

@@ -52,6 +52,8 @@ final class RoutedCall {
         let group = findGroup(trustsOwnState: ownObstacle == nil)
         routing.groupID = group
         let isOwn = group == directory.ownGroup
+        // Only the leader renews a lease without waiting for a disk. If that is not found soon, any replica will do.
+        if request.method.isHeartbeat { routing.isForLeader = attemptCount < 3 && (!isOwn || router.group.isSlow) }
         let mayServe = isOwn && (!routing.isForLeader || router.group.isLeader)
         if mayServe, ownObstacle == nil || !router.group.isRunning { return serveHere(isFit: ownObstacle == nil) }
         guard router.group.isRunning else { return call.fail(CommandError.shuttingDown) }

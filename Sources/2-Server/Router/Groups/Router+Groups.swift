@@ -48,6 +48,8 @@ extension Router {
     ) -> () -> Void {
         var routing = routing(toLeaderOf: target, keepsTime: keepsTime)
         if searchesShards { routing.shardNeed = .nextRange }
+        // This group may have to write the time of the answer.
+        let timeout = timeout.map { keepsTime ? max($0, $0 &+ group.slack) : $0 }
         return call(request, by: routing, trace: nil, timeout: timeout, completion: completion)
     }
 

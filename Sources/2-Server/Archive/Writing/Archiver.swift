@@ -25,6 +25,7 @@ package final class Archiver: GroupService {
     private let checks: ArchiveChecks
     private let handover: Handover
     private let fence: Fence
+    private let machine: any StateMachine
     private let lookJob: Job
     private let logJob: Job
     private let imageJob: Job
@@ -67,6 +68,7 @@ package final class Archiver: GroupService {
         pruneJob = Job(node, every: configuration.pace.pruneMilliseconds, failing: "cannot prune the archive")
         lookJob = Job(node, every: 300, failing: "cannot look for a seal in the archive")
         fence = cluster.fence
+        machine = source.machine
         // The founders of a split restart within their processes, and their source waits for them.
         fence.watchSeals(looksFirst: source.machine.split?.phase != .frozen || source.machine.split?.plan != group.id)
         log.onImageWanted = { [imageJob] in imageJob.hurry() }
@@ -120,9 +122,9 @@ package final class Archiver: GroupService {
 
     private func prune(keeping milliseconds: UInt64) async throws(ArchiveError) {
         let pruner = Pruner(chain) { [self] _ in node.phase == .running && group.isLeader && log.successor == nil }
-        // A jump of the log's time makes nothing older, so the span grows by it, to at most twice its length.
-        let span = Int64(clamping: milliseconds)
-        var oldest = max(0, (log.end?.lastMilliseconds ?? 0) - min(group.leadMilliseconds, span)) - span
+        // Any of these clocks may have jumped, so an object has to be old by all of them.
+        let now = max(0, min(log.end?.lastMilliseconds ?? 0, machine.newestMilliseconds, node.clock.wallMilliseconds))
+        var oldest = machine.time(Int64(clamping: milliseconds), before: now)
         if group.id != .firstWorkflows || log.end?.branches.isEmpty == false {
             let chains = GroupChains(chain)
             try await chains.refresh()

@@ -179,7 +179,8 @@ extension ExecutionMachine {
     }
 
     private func renewConditions() -> Change.Conditions {
-        let renewed = Change.Conditions(limits: limits, injectedBugs: injectedBugs, zones: zones, endpoints: endpoints)
+        let renewed = Change.Conditions(
+            limits: limits, injectedBugs: injectedBugs, zones: zones, endpoints: endpoints, rewind: rewinds.last)
         conditions = renewed
         return renewed
     }

@@ -10,11 +10,13 @@ struct Change {
         let injectedBugs: EngineInjectedBugs
         let zones: TimeZones
         let endpoints: NexusEndpoints?
+        let rewind: Rewind?
 
         init(
             limits: WorkflowLimits = WorkflowLimits(), injectedBugs: EngineInjectedBugs = EngineInjectedBugs(),
-            zones: TimeZones = [:], endpoints: NexusEndpoints? = nil
+            zones: TimeZones = [:], endpoints: NexusEndpoints? = nil, rewind: Rewind? = nil
         ) {
+            self.rewind = rewind
             (self.limits, self.injectedBugs, self.zones, self.endpoints) = (limits, injectedBugs, zones, endpoints)
         }
     }
@@ -43,7 +45,11 @@ struct Change {
     var senders: Deque<LogIndex> = []
 
     var limits: WorkflowLimits { conditions.limits }
+    #if WITHOUT_INJECTED_BUGS
+    var injectedBugs: EngineInjectedBugs { EngineInjectedBugs() }
+    #else
     var injectedBugs: EngineInjectedBugs { conditions.injectedBugs }
+    #endif
     var zones: TimeZones { conditions.zones }
     var endpoints: NexusEndpoints? { conditions.endpoints }
     var former: FormerRun? { if case .found(let former)? = lookup { former } else { nil } }

@@ -51,7 +51,8 @@ public final class ExecutionMachine {
     /// The last entry that has changed a run or a namespace: a list needs the store to have it.
     package var changedIndex: LogIndex = 0
     /// Where the last restore or recovery has continued; 0: there was none. Workers may know more of the runs from before.
-    package var rewoundIndex: LogIndex = 0
+    package var rewoundIndex: LogIndex = 0 { didSet { conditions = nil } }
+    var skippedIndexCount: UInt64 = 0 { didSet { conditions = nil } }
     /// The last rewind whose attempts are marked, or that has lost nothing.
     var doubtedIndex: LogIndex = 0
     package internal(set) var catalog = CodeCatalog()
@@ -65,7 +66,14 @@ public final class ExecutionMachine {
     /// Cached for `makeChange`.
     var conditions: Change.Conditions?
 
+    #if WITHOUT_INJECTED_BUGS
+    @_spi(Injected) @inlinable public var injectedBugs: EngineInjectedBugs {
+        get { EngineInjectedBugs() }
+        set {}
+    }
+    #else
     @_spi(Injected) public var injectedBugs = EngineInjectedBugs() { didSet { conditions = nil } }
+    #endif
 
     package struct Deadline: Comparable, Sendable {
         package let milliseconds: Int64

@@ -134,7 +134,14 @@ package final class EngineMachine: StateMachine {
         return turn == .closed
     }
 
+    private func mayJump(to entry: AppliedEntry) -> Bool {
+        entry.timeMilliseconds &- newestMilliseconds >= TimeJumps.jumpMillisecondsMin
+    }
+
     private func recordTime(of entry: AppliedEntry) {
+        if mayJump(to: entry) {
+            TimeJumps.note(in: engine, from: newestMilliseconds, to: entry.timeMilliseconds, by: entry.origin)
+        }
         engine.rewinds.resume(at: entry.timeMilliseconds)
         if entry.leadMilliseconds > 0 { engine.answers.aheadMilliseconds = entry.logMilliseconds }
     }
@@ -257,6 +264,8 @@ package final class EngineMachine: StateMachine {
         let applied =
             fatalEntries.skips(entry) ? fatalEntries.substitute(for: content, entry, in: engine, &needs) : content
         collectNeeds(of: applied, at: entry.timeMilliseconds, &needs)
+        // A jump expires no run.
+        if mayJump(to: entry) { collectNeeds(of: applied, at: newestMilliseconds, &needs) }
     }
 
     private func collectNeeds(of content: ProposedCommand.Content, at milliseconds: Int64, _ needs: inout Needs) {
@@ -312,6 +321,7 @@ package final class EngineMachine: StateMachine {
     package var newestMilliseconds: Int64 { max(engine.newestMilliseconds, fence.newestMilliseconds) }
     package var logMilliseconds: Int64 { max(newestMilliseconds, engine.answers.aheadMilliseconds) }
     package var keepsTwoTimes: Bool { engine.rules.level >= Version.guaranteesLevel }
+    package func time(_ span: Int64, before now: Int64) -> Int64 { engine.namespaces.jumps.time(span, before: now) }
     package var recognisedProposalCount: UInt64 { engine.recognisedProposalCount }
 
     package func begin(level: UInt32, milliseconds: Int64, random: inout SeededRandom) {
@@ -323,6 +333,8 @@ package final class EngineMachine: StateMachine {
         // Only a batch that replaces the machine drops the table.
         if !fence.isEmpty { (fence, mustReplaceStored) = (FenceState(), true) }
     }
+
+    package func didSkip(indexCount: UInt64) { engine.rewinds.didSkip(indexCount: indexCount) }
 
     // MARK: - Storing
 

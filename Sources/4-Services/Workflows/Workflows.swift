@@ -248,13 +248,17 @@ package final class Workflows: GroupService {
     package func reconcile(now: Nanoseconds) {
         ownership.reconcile(now: now)
         timeGaps.follow(group)
+        deadlines.tellTime(now: now)
         for job in jobs { job.reconcile(now: now) }
     }
 
     /// Without a leader, no result could be recorded.
     package func finishWork() -> Bool { ownership.runtime.finishSteps() || group.leader == .none }
 
+    package func endLongPolls() { runs.waiters.endLongPolls() }
+
     package func drain() {
+        endLongPolls()
         runs.waiters.failAll()
         for job in jobs { job.drain() }
     }

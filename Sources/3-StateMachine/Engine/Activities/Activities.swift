@@ -136,6 +136,7 @@ package struct ActivityPart: RunPart {
     func heartbeat(
         _ heartbeat: ExecutionCommand.Heartbeat, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
+        resumeLapsedAttempt(for: heartbeat, now: change.now)
         let index = try attemptIndex(heartbeat.target, change.rules)
         let isBatch = heartbeat.isStreamBatch(of: run, change.rules)
         if isBatch { try StreamBatch.record(heartbeat.details, in: run, &change) }
@@ -159,6 +160,7 @@ package struct ActivityPart: RunPart {
     func finish(
         _ end: ExecutionCommand.EndActivity, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
+        resumeLapsedAttempt(for: end)
         // A failure that is reported twice must not use up the next attempt.
         let index = try attemptIndex(end.target, change.rules, mayWait: end.outcome == .completed)
         if try takesBack(end, at: index, &change) { return .done }
@@ -272,9 +274,14 @@ package struct ActivityPart: RunPart {
                 decision = .after(milliseconds: 0)
             }
         }
+        let isUnseen =
+            decision == .never(.maximumAttemptsReached)
+            && Temporal.Failure(reading: failure)?.leavesOutcomeUnknown == true
+        activity.isInDoubt = activity.isInDoubt && isUnseen
         if mustPause || decision == .never(.maximumAttemptsReached) && pausesWhenExhausted(activity, change) {
             reached("a step pauses, because its attempts are used up")
             activity.pause = ActivityPause(exhaustedAt: change.now, id: change.index.rawValue)
+            if isUnseen { activity.pause?.lapsedIndex = self[index].startedIndex }
             decision = .after(milliseconds: 0)
         }
         guard case .after(let delay) = decision else { return decision.retryState }
@@ -283,7 +290,6 @@ package struct ActivityPart: RunPart {
         if activity.clearsHeartbeat { activity.heartbeatDetails = [] }
         activity.clearsHeartbeat = false
         activity.isReset = false
-        activity.isInDoubt = false
         run.slot.free(activity.slot)
         (activity.startedIndex, activity.slot) = (0, nil)
         activity.isQueued = false

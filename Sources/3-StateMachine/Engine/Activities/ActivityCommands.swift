@@ -30,7 +30,8 @@ extension ExecutionCommand.EndActivity: AnyLevelCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.activityRun(target, hasEnded: true, &change)
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
-            try run.activities.finish(self, &change)
+            if outcome == .failed, change.rules.pausesSteps { engine.rewinds.doubtAttempts(of: run) }
+            return try run.activities.finish(self, &change)
         }
     }
 }

@@ -104,6 +104,8 @@ extension ActivityPart {
                 $0.clearsHeartbeat = request.resetHeartbeat
             } else {
                 $0.countFromFirstAttempt()
+                $0.isInDoubt = false
+                $0.pause?.lapsedIndex = 0
             }
         }
         beginAttempt(index, within: request.jitter, &change)

@@ -38,6 +38,8 @@ extension ActivityPart {
         let waits = waitsOnTimeout(self[index].attributes, change.rules)
         modify(index) {
             $0.deferralCount = 0
+            $0.leaseEndMilliseconds = 0
+            $0.timeoutEndMilliseconds = 0
             $0.slot = slot
             $0.waitsOnTimeout = waits
             $0.startedIndex = entry

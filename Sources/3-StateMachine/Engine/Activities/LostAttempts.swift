@@ -3,18 +3,10 @@ import RaftoralBase
 import RaftoralTemporalMessages
 
 // When time goes back, a worker may have reported an attempt to the lost part of the log, and will not do so again. Such an attempt is
-// in doubt until its worker is heard, an operator decides, or it times out.
+// in doubt until its worker is heard, an operator decides, or it times out. The last attempt of a workflow's activity then pauses, and stays in doubt.
 
 extension ExecutionMachine {
     package var rewinds: Rewinds { Rewinds(engine: self) }
-
-    /// The leader has yet to go through the runs from before the last rewind.
-    package var isDoubting: Bool { doubtedIndex < rewoundIndex && rules.doubtsAttempts }
-
-    /// Call it before an attempt may time out, which may be earlier than the leader gets to its run.
-    func doubtAttempts(of run: Execution) {
-        if isDoubting, run.id.index < rewoundIndex { run.activities.doubt(before: rewoundIndex) }
-    }
 }
 
 package struct Rewinds {
@@ -28,6 +20,24 @@ package struct Rewinds {
         engine.stoppedMilliseconds =
             engine.rules.doubtsAttempts && engine.doubtedIndex == engine.rewoundIndex ? milliseconds ?? 0 : 0
         engine.rewoundIndex = index
+        engine.skippedIndexCount = 0
+    }
+
+    package func didSkip(indexCount: UInt64) {
+        if engine.rules.findsForgottenChildren { engine.skippedIndexCount = indexCount }
+    }
+
+    /// The leader has yet to go through the runs from before the last rewind.
+    package var isDoubting: Bool { engine.doubtedIndex < engine.rewoundIndex && engine.rules.doubtsAttempts }
+
+    package var last: Rewind? {
+        engine.rewoundIndex > 0
+            ? Rewind(rewoundIndex: engine.rewoundIndex, skippedCount: engine.skippedIndexCount) : nil
+    }
+
+    /// Call it before an attempt may end unseen, which may be earlier than the leader gets to its run.
+    func doubtAttempts(of run: Execution) {
+        if isDoubting, run.id.index < engine.rewoundIndex { run.activities.doubt(before: engine.rewoundIndex) }
     }
 
     package func resume(at milliseconds: Int64) {
@@ -36,6 +46,13 @@ package struct Rewinds {
             engine.doubtedIndex = engine.rewoundIndex
         }
         engine.stoppedMilliseconds = 0
+    }
+}
+
+extension Rewind {
+    /// - Parameter former: the `rewoundIndex` of the group when it had the entry.
+    package func hasLost(entry index: LogIndex, after former: LogIndex) -> Bool {
+        former != rewoundIndex && index.rawValue >= rewoundIndex.rawValue &- skippedCount
     }
 }
 
@@ -58,7 +75,7 @@ extension ExecutionCommand.DoubtAttempts: EngineCommand {
     var traits: CommandTraits { .passesHolds }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        engine.update(try engine.task(run), &change) { run, _ in engine.doubtAttempts(of: run) }
+        engine.update(try engine.task(run), &change) { run, _ in engine.rewinds.doubtAttempts(of: run) }
         return .done
     }
 }
@@ -79,7 +96,7 @@ extension ExecutionCommand.DecideAttempt: EngineCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.run(ofActivity: activityID, in: execution ?? .init())
         guard let index = run.activities.open.index(of: activityID, change.rules),
-            case let activity = run.activities[index], activity.isInDoubt, activity.startedIndex == startedIndex
+            case let activity = run.activities[index], activity.isInDoubt, activity.attemptIndex == startedIndex
         else { return .done }
         if retries, activity.isLastAttempt, !repeatsLastAttempt {
             throw .precondition(
@@ -87,13 +104,16 @@ extension ExecutionCommand.DecideAttempt: EngineCommand {
             )
         }
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
-            run.activities.modify(index) { $0.isInDoubt = false }
+            run.activities.modify(index) {
+                $0.isInDoubt = false
+                if retries { $0.resumeLapsedAttempt() }
+            }
             guard retries else { return .done }
             run.activities.modify(index) { [now = change.now] in
                 $0.attemptMilliseconds = now
                 $0.isQueued = true
             }
-            return try run.activities.takeBack(run.token(of: activity), &change)
+            return try run.activities.takeBack(run.token(of: run.activities[index]), &change)
         }
     }
 }

@@ -75,6 +75,7 @@ extension PendingActivity {
     /// An activity that has used up its attempts gets them anew.
     mutating func endPause() {
         if isExhausted { (formerAttemptCount, attempt) = (attempt, attempt.saturatingSum(1)) }
+        if !isStarted { isInDoubt = false }
         pause = nil
     }
 
@@ -94,6 +95,8 @@ extension ActivityPart {
         guard change.rules.pausesSteps, run.kind == .workflow, deadline == 0 || change.now < deadline,
             !change.injectedBugs.failsPausingSteps
         else { return false }
+        // A failure would start compensations for work that may have been done.
+        if activity.isInDoubt { return true }
         return (activity.attributes.retryPolicy?.onMaxAttempts ?? run.namespace?.record.onMaxAttempts) == .pause
     }
 

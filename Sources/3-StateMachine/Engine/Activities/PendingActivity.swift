@@ -32,14 +32,15 @@ extension PendingActivity {
     /// When something is due next: a timeout, or with nil the next attempt.
     var nextDeadline: (milliseconds: Int64, timeout: Temporal.TimeoutType?)? {
         var next: (milliseconds: Int64, timeout: Temporal.TimeoutType?)?
-        func consider(_ from: Int64, _ span: Int64, _ timeout: Temporal.TimeoutType?) {
+        func consider(_ from: Int64, _ span: Int64, _ timeout: Temporal.TimeoutType?, notBefore: Int64 = .min) {
             guard span > 0 || timeout == nil else { return }
-            let milliseconds = from + span
+            let milliseconds = max(from + span, notBefore)
             if next.map({ milliseconds < $0.milliseconds }) ?? true { next = (milliseconds, timeout) }
         }
         // Among equal deadlines, the one that is considered first wins.
         switch phase {
-        case .started: consider(startedMilliseconds, attemptMillisecondsMax, .startToClose)
+        case .started:
+            consider(startedMilliseconds, attemptMillisecondsMax, .startToClose, notBefore: timeoutEndMilliseconds)
         case .queued: consider(attemptMilliseconds, attributes.scheduleToStartTimeout.milliseconds, .scheduleToStart)
         case .backingOff: consider(attemptMilliseconds, 0, nil)
         case .paused: if pause?.keepsDeadline != true { return nil }
@@ -47,7 +48,9 @@ extension PendingActivity {
         }
         consider(scheduledMilliseconds, attributes.scheduleToCloseTimeout.milliseconds, .scheduleToClose)
         if isStarted {
-            consider(heartbeatMilliseconds, attributes.heartbeatTimeout.milliseconds, .heartbeat)
+            consider(
+                heartbeatMilliseconds, attributes.heartbeatTimeout.milliseconds, .heartbeat,
+                notBefore: leaseEndMilliseconds)
         }
         return next
     }

@@ -97,7 +97,8 @@ extension ExecutionMachine {
             rewoundIndex: rewoundIndex, split: split, origins: origins, watermarkMilliseconds: answers.watermark,
             lacksDefault: namespaces.standard.isDeleted, logMilliseconds: answers.aheadMilliseconds,
             closedGroupIDs: namespaces.stubs.closedGroups, doubtedIndex: doubtedIndex,
-            stoppedMilliseconds: stoppedMilliseconds, catalog: catalog.all)
+            stoppedMilliseconds: stoppedMilliseconds, catalog: catalog.all, jumps: namespaces.jumps.all,
+            jumpNoticeMilliseconds: namespaces.jumps.noticeMilliseconds, skippedCount: skippedIndexCount)
     }
 
     // MARK: - Loading
@@ -108,10 +109,12 @@ extension ExecutionMachine {
         rules = Rules(level: stored.level)
         (rewoundIndex, answers.aheadMilliseconds) = (stored.rewoundIndex, stored.logMilliseconds)
         (doubtedIndex, stoppedMilliseconds) = (stored.doubtedIndex, stored.stoppedMilliseconds)
+        skippedIndexCount = stored.skippedCount
         catalog = CodeCatalog(all: stored.catalog)
         answers.watermark = stored.watermarkMilliseconds
         remembered.newestForgotten = stored.newestForgotten
         namespaces.restore(records, highestNumber: stored.highestNamespace, hasDefault: !stored.lacksDefault)
+        namespaces.jumps = TimeJumps(all: stored.jumps, noticeMilliseconds: stored.jumpNoticeMilliseconds)
         namespaces.stubs.closedGroups = stored.closedGroupIDs
         (split, origins) = (stored.split, stored.origins)
         splits.freeze()

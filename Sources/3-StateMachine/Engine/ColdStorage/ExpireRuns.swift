@@ -39,7 +39,7 @@ extension Namespace {
     /// The leader may export the runs that ended before this time.
     package func exportLimit(at milliseconds: Int64) -> Int64 {
         let retention = record.retentionMilliseconds
-        return max(record.expiredMilliseconds, retention > 0 ? milliseconds &- retention : 0)
+        return max(record.expiredMilliseconds, retention > 0 ? jumps.time(retention, before: milliseconds) : 0)
     }
 
     /// For how many milliseconds the oldest run that may await its export has been past the retention.

@@ -99,6 +99,7 @@ extension Execution {
                 kind: .workflowPaused, queue: queue, sinceMilliseconds: pause.milliseconds, message: pause.reason)
         }
         if let wait = activities.waitForLostResult ?? sdk.wait(in: queue) ?? trouble.wait(in: queue) { return wait }
+        if let wait = state.parent?.waitOfForgottenChild(in: queue), pausedSteps.isEmpty { return wait }
         if waitsForLimit, let wanted = slot.own {
             return Wait(
                 kind: .admission, queue: queue, cause: Wait.runningLimit, sinceMilliseconds: wanted.waitingMilliseconds,

@@ -10,6 +10,11 @@ extension ExecutionCommand.SettleWaits: EngineCommand {
     var runTarget: Target { .own(run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        if let parentRewind, change.rules.findsForgottenChildren, let child = engine.lookUp(.index(run)),
+            child.state.parent?.hasLostStart(by: parentRewind) == true
+        {
+            engine.update(child, &change) { child, _ in child.state.parent?.isForgotten = true }
+        }
         guard let run = engine.lookUp(.index(run)), Partners(of: run).areAwaited else { return .done }
         let isRewound = engine.rewoundIndex > 0
         engine.update(run, &change) { run, _ in

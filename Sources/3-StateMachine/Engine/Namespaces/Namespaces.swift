@@ -35,6 +35,8 @@ public final class Namespace {
 
     /// Cached from `record.coldStorage`. While it holds, time expires no run: only `ExpireRuns` does.
     package fileprivate(set) var exportsRuns: Bool
+    /// Cached from `Namespaces.jumps`.
+    package fileprivate(set) var jumps = TimeJumps()
 
     init(_ record: NamespaceRecord) {
         self.record = record
@@ -48,7 +50,7 @@ public final class Namespace {
     /// Runs that ended before this time count as absent, whether or not the store has deleted them yet.
     public func expiry(at milliseconds: Int64) -> Int64 {
         let retention = exportsRuns ? 0 : record.retentionMilliseconds
-        return max(record.expiredMilliseconds, retention > 0 ? milliseconds &- retention : 0)
+        return max(record.expiredMilliseconds, retention > 0 ? jumps.time(retention, before: milliseconds) : 0)
     }
 
     /// When the store has a reason to delete runs. Those that expire meanwhile go with the first one.
@@ -56,7 +58,8 @@ public final class Namespace {
         guard let oldest = oldestEndMilliseconds else { return nil }
         if oldest < record.expiredMilliseconds { return 0 }
         let retention = record.retentionMilliseconds
-        return retention > 0 && !exportsRuns ? oldest &+ retention &+ min(retention / 20 + 1, 60_000) : nil
+        return retention > 0 && !exportsRuns
+            ? jumps.end(of: retention &+ min(retention / 20 + 1, 60_000), since: oldest) : nil
     }
 }
 
@@ -85,6 +88,12 @@ public final class Namespaces {
     package private(set) var purgeMilliseconds: Int64?
     /// The namespaces for which an admin has set a quota or a limit, in the order of their numbers.
     package private(set) var limited: [Namespace] = []
+    package internal(set) var jumps = TimeJumps() {
+        didSet {
+            for namespace in held { namespace.jumps = jumps }
+            schedulePurge()
+        }
+    }
 
     init(hasDefault: Bool = true) { if hasDefault { insert(standard) } else { discard(standard) } }
 
@@ -133,6 +142,7 @@ public final class Namespaces {
 
     private func insert(_ namespace: Namespace) {
         (namespace.isOwned, namespace.isDeleted) = (true, false)
+        namespace.jumps = jumps
         byName[UTF8Key(namespace.name)] = namespace
         byNumber[namespace.number] = namespace
     }

@@ -21,6 +21,8 @@ public struct AppliedProposals: Equatable {
         windows[id.node].map { $0.incarnation > id.incarnation } ?? false
     }
 
+    func knowsIncarnation(of id: ProposalID) -> Bool { windows[id.node]?.incarnation == id.incarnation }
+
     /// The encoded window of each node, in order.
     public var stored: [(node: NodeID, window: [UInt8])] {
         windows.keys.ordered().map { node in

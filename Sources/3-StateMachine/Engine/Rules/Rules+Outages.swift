@@ -16,4 +16,10 @@ extension Rules {
     package var hasCatalog: Bool { isLevel10 }
     /// The tasks of a durable function go only to workers that read its history's format. Before: to any worker.
     var knowsSDKFormats: Bool { isLevel10 }
+    /// The time in which a group is absent or slow ends no task of a worker. Before: it counted like any other.
+    package var excusesAbsence: Bool { isLevel10 }
+    /// A jump of the time makes no ended run older. Before: a clock that was ahead at a start could expire them all.
+    var discountsJumps: Bool { isLevel10 }
+    /// A parent takes over a child whose start a rewind has lost. Before: its second start failed, or ran the child again.
+    package var findsForgottenChildren: Bool { isLevel10 }
 }

@@ -50,10 +50,15 @@ extension ExecutionCommand.Advance: AnyLevelCommand {
     }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        if announcesJump, change.rules.discountsJumps { engine.namespaces.jumps.noticeMilliseconds = change.now }
         guard let run = engine.lookUp(.index(run)) else { return .done }
         change.lookup = former.map { .found($0) }
         engine.update(run, &change) { run, change in
-            engine.doubtAttempts(of: run)
+            engine.rewinds.doubtAttempts(of: run)
+            if let presence, change.rules.excusesAbsence {
+                run.activities.excuse(presence, now: change.now)
+                run.workflowTask.excuse(presence, now: change.now)
+            }
             run.advance(&change)
         }
         return .done

@@ -25,7 +25,10 @@ package struct WorkflowTaskPart: RunPart {
     package var previousStartedEventID: Int64 { run.state.previousStartedEventID }
     var nextAttempt: Int32 { run.state.nextAttempt }
     var deadline: Int64? {
-        pending.flatMap { $0.isStarted ? deadline(of: $0) : $0.isDeferred ? $0.deferredMilliseconds : nil }
+        pending.flatMap {
+            $0.isStarted
+                ? max(deadline(of: $0), $0.timeoutEndMilliseconds) : $0.isDeferred ? $0.deferredMilliseconds : nil
+        }
     }
     var neededEventIDs: [Int64] { run.isRunning ? [min(previousStartedEventID + 1, run.history.count)] : [] }
 
@@ -36,6 +39,11 @@ package struct WorkflowTaskPart: RunPart {
         guard pending?.isTransient == true else { return false }
         (run.state.workflowTask, run.state.nextAttempt) = (nil, 1)
         return true
+    }
+
+    func excuse(_ presence: Presence, now: Int64) {
+        guard isStarted, deadline ?? .max <= now, let due = pending.map(deadline(of:)) else { return }
+        run.state.workflowTask?.timeoutEndMilliseconds = presence.extend(workflowTask: due, now: now)
     }
 
     func advance(_ change: inout Change) {
@@ -177,6 +185,7 @@ package struct WorkflowTaskPart: RunPart {
         }
         task.deferralCount = 0
         task.deferredMilliseconds = 0
+        task.timeoutEndMilliseconds = 0
         task.startedIndex = change.index
         task.startedMilliseconds = change.now
         task.tokenCheck = run.makeTokenCheck(change)

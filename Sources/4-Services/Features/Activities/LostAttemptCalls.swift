@@ -17,7 +17,7 @@ package enum LostAttemptCalls: FeatureCalls {
         router.serve { (call, request: ListLostAttemptsRequest) in
             workflows.read(request.namespaceName, for: call) { namespace in
                 let (number, group, owned) = (namespace.number, workflows.group.id, OwnedRows(namespace))
-                guard !workflows.engine.isDoubting else {
+                guard !workflows.engine.rewinds.isDoubting else {
                     return call.respond(ListLostAttemptsResponse(isSearching: true))
                 }
                 workflows.runs.scan(for: call, of: number) { database throws(StorageError) in
@@ -58,7 +58,7 @@ package enum LostAttemptCalls: FeatureCalls {
                     workflowID: run.kind == .workflow ? run.request.workflowID : "", runUUID: run.state.runID,
                     activityID: $0.id, activityType: $0.attributes.activityType.name.shortened(to: 200),
                     attempt: $0.attempt, isLast: $0.isLastAttempt, startedMilliseconds: $0.startedMilliseconds,
-                    worker: $0.identity.shortened(to: 200), runIndex: index, startedIndex: $0.startedIndex)
+                    worker: $0.identity.shortened(to: 200), runIndex: index, startedIndex: $0.attemptIndex)
             }
         }
         return page

@@ -158,6 +158,8 @@ struct Explanation {
         case .lost where group.cause == Wait.result:
             return
                 "The result of an attempt of activity \(name) may be lost, because time has gone back since its start."
+        case .lost where group.cause == Wait.parent:
+            return "\(type) runs on, but a restore or recovery has made its parent \"\(name)\" forget its start."
         case .lost:
             return
                 "\(type) waits for the \(group.cause) \"\(name)\", which a reset, a restore, a recovery or an import has lost."
@@ -226,7 +228,10 @@ struct Explanation {
         case .held: return ofHold.remedy
         case .lost where group.cause == Wait.result:
             return
-                "'raftoral activity lost' lists these attempts, and retries them. Otherwise they wait for their workers or timeouts."
+                "'raftoral activity lost' lists these attempts, and retries them. Otherwise they wait for their workers or timeouts, and a last attempt then pauses."
+        case .lost where group.cause == Wait.parent:
+            return
+                "A parent that starts it again gets this child. Send the parent's lost signals again, or cancel the child."
         case .lost:
             return
                 "Find out whether it has done its work. Then reset the workflow to before its start, or terminate the workflow."

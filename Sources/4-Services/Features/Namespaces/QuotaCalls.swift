@@ -41,7 +41,7 @@ struct QuotaCalls {
         workflows.read(stale: retention == 0 && isKnown && workflows.group.leader == .none, for: call) { engine in
             guard let namespace = workflows.namespace(request.namespaceName, for: call) else { return }
             let now = max(engine.newestMilliseconds, workflows.group.milliseconds)
-            let (expiry, newExpiry) = (namespace.expiry(at: now), now &- retention)
+            let (expiry, newExpiry) = (namespace.expiry(at: now), namespace.jumps.time(retention, before: now))
             let sections = retention == 0 ? [] : RunKind.sections(of: namespace.number)
             // A scan waits for a batch, which also frees the bytes of the runs that were deleted before this call.
             workflows.runs.scan(

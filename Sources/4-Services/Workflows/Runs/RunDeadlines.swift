@@ -14,12 +14,14 @@ final class RunDeadlines {
     private let runs: Runs
     private let dispatcher: TaskDispatcher
     private(set) var inFlightCount = 0
+    private var timeToldAt: Nanoseconds
 
     init(_ group: any Group, _ machine: EngineMachine, _ runs: Runs, _ dispatcher: TaskDispatcher) {
         self.group = group
         self.machine = machine
         self.runs = runs
         self.dispatcher = dispatcher
+        timeToldAt = group.node.clock.now
         followSplit()
     }
 
@@ -30,6 +32,15 @@ final class RunDeadlines {
             lastFreeze.hasHeld(run.state.namespace, within: Self.thawGraceMilliseconds, now: group.node.clock.now)
         else { return false }
         return run.workflowTask.isStarted || run.activities.open.contains { $0.isStarted }
+    }
+
+    /// Lets the state tell idle time from a jump.
+    func tellTime(now: Nanoseconds) {
+        let pause =
+            group.isBehindClocks ? .seconds(10) : Nanoseconds.milliseconds(UInt64(TimeJumps.idleMillisecondsMax))
+        guard now >= timeToldAt + pause, group.presence(machine.engine.rules) != nil else { return }
+        timeToldAt = now
+        group.propose(.advance(announcesJump: group.isBehindClocks)) { _ in }
     }
 
     func advanceDueRuns() {
@@ -72,7 +83,8 @@ final class RunDeadlines {
     private func advance(_ run: LogIndex, afterLookingUp workflowID: String?) {
         inFlightCount += 1
         let advance = { [self] (former: FormerRun?) in
-            dispatcher.propose(.advance(run: run, former: former)) { [self] result in
+            let presence = group.presence(machine.engine.rules)
+            dispatcher.propose(.advance(run: run, former: former, presence: presence)) { [self] result in
                 inFlightCount -= 1
                 // The rest need not wait for the next tick.
                 if case .success(.done) = result { advanceDueRuns() }
@@ -84,5 +96,14 @@ final class RunDeadlines {
             // The child waits for another lookup. The timers of its parent still have to fire.
             _ = clock.schedule(after: .milliseconds(100)) { advance(nil) }
         }
+    }
+}
+
+extension Group {
+    func presence(_ rules: Rules) -> Presence? {
+        guard rules.excusesAbsence, let spell else { return nil }
+        return Presence(
+            sinceMilliseconds: spell.sinceMilliseconds, untilMilliseconds: spell.untilMilliseconds,
+            slackMilliseconds: Int64(spell.slack / 1_000_000))
     }
 }

@@ -18,6 +18,8 @@ package final class RunWaiters {
         /// Answers the call when it can; false: it still waits.
         let answer: (Rejection?) -> Bool
         var timer: (any ScheduledTimer)?
+        /// Ends a long poll, so that its caller asks again.
+        var answerEmpty: (() -> Void)?
         /// Those of one run are a ring, in the order of their arrival. Nil outside of it.
         fileprivate var next: Waiter?
         fileprivate unowned(unsafe) var previous: Waiter?
@@ -74,6 +76,15 @@ package final class RunWaiters {
 
     /// After a snapshot, anything may have happened.
     func recheckAll() { for run in byRun.keys.ordered() { recheck(run) } }
+
+    func endLongPolls() {
+        for run in byRun.keys.ordered() {
+            for waiter in waiters(of: run) where waiter.answerEmpty != nil {
+                remove(waiter, for: run)
+                waiter.answerEmpty?()
+            }
+        }
+    }
 
     /// The node shuts down: the callers ask another one.
     func failAll() {

@@ -280,6 +280,7 @@ package final class Runs {
         let remove = { [weak waiters, weak waiter] in if let waiter { waiters?.remove(waiter, for: index) } }
         call.onCancel = remove
         guard let timeout else { return }
+        waiter.answerEmpty = timeout.action
         waiter.timer = group.node.clock.schedule(after: timeout.after) {
             remove()
             timeout.action()

@@ -130,6 +130,15 @@ package final class Polls {
         return change == 0 ? nil : .init(pollRequestDeltaSuggestion: change)
     }
 
+    /// Reserves the newest poll of the same worker and queue, for which the entry of a hand-out would be the same.
+    func reserve(succeeding ended: Poller) -> Poller? {
+        let next = queue(ended.key).pollers.last { $0.workerKey == ended.workerKey && $0.identity == ended.identity }
+        guard let next, !next.workerKey.isEmpty, next.version == ended.version else { return nil }
+        dequeue(next)
+        next.state.reserve(for: .backlog)
+        return next
+    }
+
     func reserveForReclaim(_ poller: Poller) {
         if poller.state == .queued { dequeue(poller) }
         poller.state.reserve(for: .reclaim)

@@ -188,6 +188,14 @@ extension TaskDispatcher {
     /// Answers a poll that waits here; otherwise keeps the task for its retry.
     func handOut(_ token: TaskToken, _ requestID: String) {
         switch offered.removeValue(forKey: requestID) {
+        case .waiting(let poller)? where isOutlasted(poller):
+            reached("a hand-out outlasts its poll")
+            poller.end().respond([])
+            // Another hand-out would take as long. No copy of the poll can come any more, and ask for this task.
+            guard now >= poller.call.deadline ?? .max, let next = polls.reserve(succeeding: poller) else {
+                return returns.requeue(token)
+            }
+            if !give(token, to: next) { pollAgain(next) }
         case .waiting(let poller)? where poller.call.isCancelled:
             reached("a task is handed to a poll that has died")
             if !injectedBugs.contains(.keepsTasksOfDeadPolls) { returns.requeue(token) }
@@ -203,6 +211,13 @@ extension TaskDispatcher {
             returns.requeue(token)
         case nil: claim(token, requestID)
         }
+    }
+
+    /// An answer that leaves later than this before the deadline of its poll may not arrive.
+    private static let answerMilliseconds: UInt64 = 200
+
+    private func isOutlasted(_ poller: Poller) -> Bool {
+        now + .milliseconds(Self.answerMilliseconds) >= poller.call.deadline ?? .max && group.isSlow
     }
 
     /// Another node has handed the task out. If this one leads by now, the poll may have come here already.

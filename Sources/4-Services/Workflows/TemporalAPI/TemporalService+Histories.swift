@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralRouter
@@ -14,10 +15,42 @@ extension TemporalService {
     func history(_ call: any ServiceCall, _ request: Temporal.GetWorkflowExecutionHistoryRequest) {
         guard call.accept(request.execution) else { return }
         workflows.read(for: call) { _ in
-            find(request.execution, request.nextPageToken, skipsExported: request.skipArchival, call) { run, first in
+            guard request.historyEventFilterType == .closeEvent || !isFromLostTime(request.nextPageToken) else {
+                return call.fail(
+                    .failedPrecondition,
+                    "time went back in a restore or promotion, so earlier pages may have lost events: read again without next_page_token"
+                )
+            }
+            let token = request.nextPageToken == Self.firstPageToken ? [] : request.nextPageToken
+            find(request.execution, token, skipsExported: request.skipArchival, call) { run, first in
                 if !answer(request, run, first, call) { wait(for: run, first, request, call) }
             }
         }
+    }
+
+    /// Makes a reader ask again, from a node that does not know its run.
+    private static let firstPageToken = HistoryPosition(nextEventID: 1).encoded()
+
+    func emptyPage(for request: Temporal.GetWorkflowExecutionHistoryRequest) -> [UInt8]? {
+        guard request.waitNewEvent, workflows.group.protocolLevel >= Version.applicationsLevel else { return nil }
+        let token = request.nextPageToken.isEmpty ? Self.firstPageToken : request.nextPageToken
+        return Temporal.GetWorkflowExecutionHistoryResponse(nextPageToken: token).encoded()
+    }
+
+    /// After a rewind, other events get the ids of the lost ones.
+    private func isFromLostTime(_ token: [UInt8]) -> Bool {
+        guard let rewind = engine.rewinds.last, let position = try? HistoryPosition(decoding: token) else {
+            return false
+        }
+        return rewind.hasLost(entry: position.seenIndex, after: position.rewoundIndex)
+    }
+
+    private func position(_ next: Int64, in run: Execution) -> HistoryPosition {
+        HistoryPosition(
+            run: run.id.index, nextEventID: next,
+            seenIndex: run.changedIndex > 0
+                ? run.changedIndex : engine.changedIndex > 0 ? engine.changedIndex : workflows.group.appliedIndex,
+            rewoundIndex: engine.rewoundIndex)
     }
 
     /// Gives `body` the run, and the event with which the reader continues.
@@ -102,7 +135,8 @@ extension TemporalService {
         // On an open run the reader may continue to wait.
         if next == nil, request.waitNewEvent, run.isRunning { next = run.history.count + 1 }
         return .init(
-            history: page.events, nextPageToken: run.position(next), archived: run.isExported,
+            history: page.events, nextPageToken: next.map { position($0, in: run).encoded() } ?? [],
+            archived: run.isExported,
             propagatedNexusSerializationContext: run.request.propagatedNexusSerializationContext)
     }
 
@@ -110,10 +144,10 @@ extension TemporalService {
         for run: Execution, _ first: Int64, _ request: Temporal.GetWorkflowExecutionHistoryRequest,
         _ call: any ServiceCall
     ) {
-        let index = run.id.index
+        let position = position(first, in: run)
         let giveEmptyPage = {
             // A request for the close event waits once in any case, and continues only with `wait_new_event`.
-            let token = request.waitNewEvent ? HistoryPosition(run: index, nextEventID: first).encoded() : []
+            let token = request.waitNewEvent ? position.encoded() : []
             call.respond(Temporal.GetWorkflowExecutionHistoryResponse(nextPageToken: token))
         }
         runs.wait(

@@ -11,7 +11,7 @@ extension TemporalService {
         serve(Self.listClusters, on: router)
         serve(Self.startWorkflowExecution, on: router)
         serve(Self.signalWithStart, on: router)
-        serve(Self.history, on: router)
+        serve(Self.history, on: router).emptyAnswer = emptyPage(for:)
         serve(Self.reverseHistory, on: router)
         serve(report: Self.respondWorkflowTaskFailed, on: router)
         serve(report: Self.heartbeat, on: router)

@@ -121,6 +121,18 @@ extension TemporalService {
 
     func heartbeat(_ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatRequest) {
         guard let token = ownToken(request.taskToken) else { return translate(request, call, for: heartbeat) }
+        // The entry follows. If it is lost with this leader, the next one grants a whole lease.
+        if workflows.group.isSlow, request.details.isEmpty, workflows.group.takesCommands,
+            let presence = workflows.group.presence(engine.rules),
+            let run = engine.run(token.run), run.namespaceName.isExactly(namespace),
+            run.activities.onlyRenewsLease(of: token, presence)
+        {
+            reached("a slow leader renews a lease before its entry is stored")
+            let heartbeat = ExecutionCommand.heartbeat(target: .init(token: token), identity: request.identity)
+            var refusal: CommandError?
+            dispatcher.propose(heartbeat, in: namespace) { refusal = $0.commandError }
+            return refusal.map { call.fail($0) } ?? call.respond([])
+        }
         record(.init(target: .init(token: token), details: request.details, identity: request.identity), for: call) {
             Temporal.RecordActivityTaskHeartbeatResponse(cancelRequested: $0, activityPaused: $1, activityReset: $2)
         }

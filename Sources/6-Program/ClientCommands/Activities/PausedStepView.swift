@@ -49,7 +49,8 @@ extension ClusterClient {
 
     /// - Parameter query: a list filter, or empty for all runs.
     func pausedSteps(
-        matching query: String, reasons: String = "'StepPaused', 'StepInDoubt'", runCountMax: Int, in namespace: String
+        matching query: String, reasons: String = "'StepPaused', 'StepInDoubt', 'Lost'", runCountMax: Int,
+        in namespace: String
     ) async throws(ClientFailure) -> (steps: [PausedStepView], isCut: Bool) {
         var request = Temporal.ListWorkflowExecutionsRequest(
             namespace: namespace, pageSize: Int32(min(runCountMax, 999)) + 1,

@@ -208,7 +208,7 @@ extension BatchCommand {
         private func showSkippedSteps(matching filter: String, _ client: ClusterClient) async throws(ClientFailure) {
             guard !evenIfActed else { return }
             let found = try await client.pausedSteps(
-                matching: filter, reasons: "'StepInDoubt'", runCountMax: 20, in: scope.name)
+                matching: filter, reasons: "'StepInDoubt', 'Lost'", runCountMax: 20, in: scope.name)
             let skipped = found.steps.filter { $0.isSingleAttempt && activityType?.isExactly($0.name) ?? true }
             guard !skipped.isEmpty else { return }
             Console.error(

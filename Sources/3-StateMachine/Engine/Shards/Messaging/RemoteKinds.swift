@@ -105,6 +105,7 @@ extension Deliveries {
             engine.resets.link(begun, to: remote.sender.run, initiatedBy: link.initiatedEventID, &change)
             return MessageAnswer(outcome: .done, runID: begun.state.firstRunID)
         }
+        if let answer = adoptForgotten(child, by: remote.sender, &change) { return answer }
         guard !remote.onlyFindsChild else { return MessageAnswer(outcome: .notFound) }
         return start(child, remote.message, for: remote.sender, remote.priority, remote.versioning, &change)
     }
@@ -113,6 +114,12 @@ extension Deliveries {
         guard let attributes = end.event.attributes, let initiatedID = attributes.endedChild,
             let parent = parent(for: end, remote), parent.isRunning
         else { return isBeingAdopted(senderOf: remote) ? nil : MessageAnswer(outcome: .notFound) }
+        // After a rewind, the event may have initiated another child.
+        if change.rules.findsForgottenChildren, let index = parent.children.childIndex(ofEvent: initiatedID),
+            !parent.children.open[index].execution.workflowID.isExactly(remote.sender.execution.workflowID)
+        {
+            return MessageAnswer(outcome: .notFound)
+        }
         // Workers expect the answers to the start and to a cancellation before the end.
         let isEarly = parent.outbox.remote.contains {
             if case .cancel = $0.message.content { return $0.key.receiverHash == remote.key.senderHash }

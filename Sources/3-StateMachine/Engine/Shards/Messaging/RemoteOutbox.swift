@@ -61,6 +61,10 @@ extension OutboxPart {
         }
         guard case .startChild(let child)? = message.content else { return remote }
         remote.sender.isUnconfirmed = change.rules.confirmsChildren && child.parentClosePolicy != .abandon
+        if change.rules.findsForgottenChildren {
+            remote.sender.sentIndex = change.index
+            remote.sender.rewind = change.conditions.rewind
+        }
         remote.isSenderImported = run.hold.isImported
         remote.onlyFindsChild = !run.isRunning && child.parentClosePolicy != .abandon
         remote.priority = run.request.priority

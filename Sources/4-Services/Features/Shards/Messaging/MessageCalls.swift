@@ -111,11 +111,12 @@ struct MessageCalls {
             let chains = StoredChains(
                 namespace: namespace.number, expiry: namespace.expiry(at: engine.newestMilliseconds))
             // A caller that has missed a halving also asks about the other half, whose absence here says nothing.
-            let (owned, isRewound) = (partners.map { namespace.owns(id: $0.workflowID) }, engine.rewoundIndex > 0)
+            let (owned, rewind) = (partners.map { namespace.owns(id: $0.workflowID) }, engine.rewinds.last)
             workflows.runs.scan(for: call, of: namespace.number) { database throws(StorageError) in
                 try zip(partners, owned).map { asked, isOwned throws(StorageError) in
                     var partner = isOwned ? try chains.find(asked, in: database) : asked
-                    partner.isRewound = isRewound
+                    partner.isRewound = rewind != nil
+                    partner.rewind = isOwned ? rewind : nil
                     return partner.encoded()
                 }
             } completion: {

@@ -17,7 +17,9 @@ final class MessageLine {
     static let carriedByteCountMax = 1 << 20
     /// Rows that one search for undelivered messages reads.
     static let searchedRowCountMax = 1_000
-    private static let callTimeout = Nanoseconds.seconds(5)
+    private static let callTimeouts = Nanoseconds.seconds(5)...Nanoseconds.seconds(60)
+    /// Follows the time of the last call, because the receiver answers after a write.
+    private var callTimeout = MessageLine.callTimeouts.lowerBound
     private static let retryInterval = Nanoseconds.milliseconds(250)
     private static let searchInterval = Nanoseconds.seconds(1)
     /// No run has this index. It stands for all features that send in their own name.
@@ -156,9 +158,11 @@ final class MessageLine {
     private func send(_ batch: Batch, to hash: UInt64) {
         let (senders, count) = (batch.senders, batch.request.messages.count)
         (isBusy, senderCountInFlight) = (true, senders.count)
-        router?.callGroup(.shardOfNumber(namespace.number, hash: hash), batch.request, timeout: Self.callTimeout) {
-            [self] result in
+        router?.callGroup(.shardOfNumber(namespace.number, hash: hash), batch.request, timeout: callTimeout) {
+            [self, start = workflows?.node.clock.now ?? 0] result in
             guard let workflows else { return }
+            callTimeout = min(
+                max(3 * (workflows.node.clock.now - start), Self.callTimeouts.lowerBound), Self.callTimeouts.upperBound)
             switch result {
             case .success(let response): propose(response.answers[...], for: senders, workflows)
             case .failure(let status):

@@ -24,6 +24,7 @@ package final class Messaging: Feature {
         router.serve(calls.confirm)
         router.serve(calls.findPartners)
         workflows.add(WaitReconciler(workflows))
+        workflows.add(ForgottenChildSearch(workflows))
         workflows.add(MessageCarrier(workflows, router))
         workflows.add(AnswerSweeper(workflows, router))
     }

@@ -27,6 +27,8 @@ final class Candidate {
     /// The newest one that the standby has given.
     private(set) var report: StandbyReport?
     private(set) var record: StandbyRecord?
+    /// How far its clock is ahead of this machine's. Nil for a standby of release 0.5.0, which does not say.
+    private(set) var clockLeadMilliseconds: Int64? = 0
     private let environment: Environment
     /// Runs within this command, on a directory that was idle.
     private var own: (standby: Standby, end: Promise<Void>)?
@@ -96,6 +98,8 @@ final class Candidate {
             do throws(GRPCStatus) { state = .node(try await client.status()) } catch { state = .silent(error) }
             return
         }
+        clockLeadMilliseconds =
+            answer.clockMilliseconds > 0 ? answer.clockMilliseconds - environment.clock.wallMilliseconds : nil
         guard let report = StandbyReport(answer) else {
             throw ClientFailure("The answer of \(address) cannot be read. Promote with the standby's release.")
         }

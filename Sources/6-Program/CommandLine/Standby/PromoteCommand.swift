@@ -40,6 +40,10 @@ extension StandbyCommand {
                 "With --old-cluster-is-down: continue from what the standbys have, although the archive may come back with more."
         )
         var withoutArchive = false
+        @Flag(
+            help:
+                "With --from: switch although the clocks differ by over 30 s. Timers and schedules then shift by that.")
+        var allowTimeJump = false
 
         @Flag(help: "Only say whether the promotion could begin. Nothing is written or stopped.")
         var check = false

@@ -175,9 +175,18 @@ final class Takeover {
                 milliseconds = 0
             }
             // A cluster whose uploads fail would be stopped, and could have no successor.
-            for part in try await parts(of: chain) {
-                try await awaitArchive(part, reaching: try await stop(old, part.chain, onlyChecks: true).index)
+            let parts = try await parts(of: chain)
+            for part in parts {
+                let answer = try await stop(old, part.chain, onlyChecks: true)
+                if answer.timeMilliseconds > 0, !command.allowTimeJump {
+                    let lead = answer.timeMilliseconds - environment.clock.wallMilliseconds
+                    try SwitchPreview.requireSameTime(of: part.group, lead: lead, at: candidates)
+                }
+                try await awaitArchive(part, reaching: answer.index)
             }
+            let start = environment.clock.now
+            _ = try await chain.floor()
+            Console.show(SwitchPreview.pause(ofGroups: parts.count, request: environment.clock.now - start))
             try await awaitStandbys(reaching: try await promotion(of: chain).check(nil).indexes)
             // Credentials that may only read must show before the cluster stops.
             do { if !command.check { try await StoreProbe.run(store, id: .random(in: .min ... .max)) } } catch {
@@ -371,7 +380,8 @@ final class Takeover {
         }
         Console.show("✓ Cluster \(successor.clusterID) at \(addresses) has taken over.")
         if let stoppedAt, environment.clock.now - stoppedAt > .seconds(5) {
-            Console.error("! Workers may have given up reporting results in the pause: run 'raftoral activity lost'.")
+            Console.error(
+                "! Temporal's workers may have given up reporting results in the pause: run 'raftoral activity lost'.")
         }
         let serves = candidates.allSatisfy { $0.report?.willServe ?? true }
         Console.show(

@@ -20,6 +20,8 @@ DEBUG_INFO ?= none
 # of it. Package.swift names no allocator: a program that embeds a node chooses its own, and the sanitizers need theirs.
 RELEASE = --static-swift-stdlib -debug-info-format $(DEBUG_INFO) $(UNCHECKED) --jemalloc
 SWIFT_BUILD = scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$(CONFIGURATION)),$(RELEASE))
+# Only the simulator needs the hooks of injected bugs.
+PROGRAM_BUILD = $(SWIFT_BUILD) $(if $(filter raftoral-sim debug,$(PRODUCT) $(CONFIGURATION)),,-Xswiftc -DWITHOUT_INJECTED_BUGS)
 # Whole seeds are code of all modules at once: what one module inlines from another counts. DEBUG keeps the coverage marks.
 SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator -Xswiftc -DDEBUG \
 	$(if $(filter release,$(CONFIGURATION)),-Xswiftc -cross-module-optimization)
@@ -39,7 +41,7 @@ deps: ## install the Debian packages that are missing; on other systems, list wh
 	@scripts/deps.sh
 
 build: deps ## build the raftoral program (release)
-	@$(if $(PROGRAMS),,$(SWIFT_BUILD) --product $(PRODUCT))
+	@$(if $(PROGRAMS),,$(PROGRAM_BUILD) --product $(PRODUCT))
 
 # The packages of the example worker are installed with the processor time that the build leaves.
 cluster: deps ## run NODES local nodes for each of GROUPS groups, workflows on them, and show their status
@@ -57,7 +59,7 @@ certs: ## create a CA and certificates in .certs, to try TLS
 	@scripts/certs.sh
 
 dist: deps ## build one program file that needs only the C and C++ runtime libraries
-	@scripts/packaging/dist.sh $(SWIFT_BUILD) --product raftoral
+	@scripts/packaging/dist.sh $(PROGRAM_BUILD) --product raftoral
 
 packages: $(if $(PROGRAMS),,dist) ## build a Debian package and the packages of the SDKs, in .build/packages or OUT
 	@scripts/deps.sh dpkg-dev binutils

@@ -4,6 +4,10 @@ package struct ArchiveBugs: OptionSet, Sendable {
 
     package init(rawValue: UInt8) { self.rawValue = rawValue }
 
+    #if WITHOUT_INJECTED_BUGS
+    package func contains(_: Self) -> Bool { false }
+    #endif
+
     /// `NO_GAP_OBJECT`: a leader that lacks entries continues after its image, and skips the names before it.
     package static let skipsNames = ArchiveBugs(rawValue: 1 << 0)
     /// `NO_IMAGE_FIRST`: a gap object is created before its image is complete.

@@ -6,6 +6,10 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
 
     public init(rawValue: UInt128) { self.rawValue = rawValue }
 
+    #if WITHOUT_INJECTED_BUGS
+    @inlinable public func contains(_: Self) -> Bool { false }
+    #endif
+
     /// A callback to a URL counts as delivered when no response has come.
     public static let dropsUnansweredCallbacks = NodeInjectedBugs(rawValue: 1 << 56)
     /// Reads are answered from whatever this node knows.

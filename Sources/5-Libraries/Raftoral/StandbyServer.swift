@@ -106,11 +106,13 @@ package final class StandbyServer {
         // Workers may know this address already. They try again after this status, but would end after `UNIMPLEMENTED`.
         let refusal = GRPCStatus(.unavailable, "this is a standby, which serves only after 'raftoral standby promote'")
         for method in Method.all { server.unary(method.path) { call, _ in call.fail(refusal) } }
-        server.unary(DescribeStandbyRequest.methodPath) { [standby] call, bytes in
+        server.unary(DescribeStandbyRequest.methodPath) { [standby, clock = loop.clock] call, bytes in
             standby.prove((try? DescribeStandbyRequest(decoding: bytes))?.proofID ?? 0)
             var report = standby.report
             report.willServe = willServe
-            call.respond(report.message.encoded())
+            var message = report.message
+            message.clockMilliseconds = clock.wallMilliseconds
+            call.respond(message.encoded())
             standby.hurry()
         }
         server.unary(DetachStandbyRequest.methodPath) { [standby] call, bytes in

@@ -45,6 +45,7 @@ class Decider:
         self.client = SimpleNamespace(settings=SimpleNamespace(codec=None), limits=limits)
         self.steps = SimpleNamespace(reserve=ignore, release=ignore, withdraw=ignore, reserved_count=0)
         self.loop = SimpleNamespace(time=lambda: 0)
+        self.pace = SimpleNamespace(seconds=lambda _: 0)
         self.runs = Runs(self, 1)
 
     def __enter__(self):

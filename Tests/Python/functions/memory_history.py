@@ -54,7 +54,7 @@ class Decider:
     def __exit__(self, *_):
         self.runs.close()
 
-    def send(self, method, data, answered, **_):
+    def send(self, method, data, answered, *_, **__):
         self.outcome = method.request.FromString(data)
         answered(None, method.response())
 

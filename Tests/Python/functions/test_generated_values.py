@@ -124,11 +124,13 @@ def test_a_replay_with_a_changed_model_sees_what_the_run_saw_or_stalls():
         moved = fields.pop("a") if edit in ("remove", "rename") else None
         fields |= {"add": {"new": 2}, "add drawn": {"new": "drawn"}, "rename": {"z": moved}, "default": {"a": 2}}.get(edit, {})
         new = model_of(fields, is_dataclass)
+        drops_stored = rules.is_strict and edit == "remove" and any("a" in row for row in json.loads(packed.payloads[0].data))
         try:
             replays = [rules.step_result("it", packed, list[new], history) for _ in range(2)]
         except Unfit:
-            assert edit in ("add drawn", "rename"), seed
+            assert edit in ("add drawn", "rename") or drops_stored, seed
         else:
+            assert not drops_stored, seed
             assert replays[0] == replays[1], seed
             for before, after in zip(seen, replays[0], strict=True):
                 assert all(getattr(after, name) == getattr(before, name.replace("z", "a")) for name in fields.keys() - {"new"}), seed

@@ -165,7 +165,8 @@ class Rules:
                 self._doubt(what, Problem(f"was stored with other types than {declared} has now; keep the former ones"))
             has_copy = is_step and (reader.was_exact or "accepted" in reader.notes)
             needs_copy = bool(reader.conversion_count or reader.has_validated) and not has_copy and declared.may_expire
-            if needs_copy or (reader.conversion_count or reader.incomplete) and (declared.records or declared.has_labels):
+            has_names = declared.records or declared.has_labels or self.is_strict and declared.reorders_keys
+            if needs_copy or (reader.conversion_count or reader.incomplete) and has_names:
                 pin = Pin(_recorded(pins, key), reader, functools.partial(self._doubt, what))
                 if needs_copy and pins and pin.is_first:
                     pin.accepted = copy_of(value, payload.data, declared, self.is_strict)
@@ -179,12 +180,14 @@ class Rules:
     def _settle(self, value: Any, data: Any, hint: Hint, pin: Pin, pins: Pins | None, key: str) -> None:
         if self.is_strict and hint.has_labels:
             pin.check_meanings(value)
-        records = list(filter(pin.concerns, records_in(value, data, hint)))
+        records = [found for found in records_in(value, data, hint) if pin.concerns(found.value)]
         pin.check_gains(records)
         for found in records:
             pin.check(found)
             if pins:
                 pin.settle(found)
+        if pins and self.is_strict:
+            pin.check_removals(value, data)
         if pins and (content := pin.content()):
             pins.pin(key, values.pack(content).payloads[0])
 

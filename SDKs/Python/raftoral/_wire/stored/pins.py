@@ -8,6 +8,7 @@ A strict run also records the names that it has given to numbers and positions, 
 import contextlib
 import copy
 import json
+from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
@@ -16,6 +17,7 @@ from .hints import ANY
 from .labels import meanings
 from .reader import Reader
 from .records import MISSING
+from .removals import REMEDY, dropped_in, retired
 from .shapes import Problem
 from .writer import Writer
 
@@ -30,20 +32,30 @@ class Pin:
         self.shapes = (recorded or {}).get("shapes", ())
         self.meanings: dict[str, str] = (recorded or {}).get("meanings", {})
         self.derived: set[str] = set((recorded or {}).get("derived", ()))
+        # By place: how many stored keys the first read has dropped.
+        self.unseen: dict[str, int] = (recorded or {}).get("unseen", {})
         self.accepted: dict[str, Any] | None = None
         self.writer = Writer()
 
     def content(self) -> dict[str, Any] | None:
         """What the first read must record."""
-        seen = {"meanings": self.meanings, "derived": sorted(self.derived), "accepted": self.accepted}
+        seen = {"meanings": self.meanings, "derived": sorted(self.derived), "accepted": self.accepted, "unseen": self.unseen}
         seen = {key: part for key, part in seen.items() if part}
         if not self.is_first or not (self.ignored or self.absent or self.defaults or seen):
             return None
         names = {"ignored": sorted(self.ignored), "absent": sorted(self.absent)}
         return {**names, **seen, "defaults": self.defaults, "shapes": list(self.writer.table)}
 
-    def concerns(self, found: Found) -> bool:
-        return id(found.value) not in self.reader.identified or id(found.value) in self.reader.incomplete
+    def concerns(self, value: object) -> bool:
+        return id(value) not in self.reader.identified or id(value) in self.reader.incomplete
+
+    def check_removals(self, value: object, data: Any) -> None:
+        counts = Counter(".".join(one.place) for one in dropped_in(value, data, self.concerns) if self.is_first or not one.is_excused)
+        if self.is_first:
+            self.unseen = dict(counts)
+        for place, count in counts.items():
+            if count > self.unseen.get(place, 0):
+                self.doubt(Problem(f"is stored and the run could read it, but it is now dropped; {REMEDY}", *place.split(".")))
 
     def check_gains(self, records: list[Found]) -> None:
         """A renamed field may also take a key that was ignored, where the run has seen its default."""
@@ -74,7 +86,7 @@ class Pin:
         is_own = is_identified and (self.reader.is_declared or self.reader.incomplete.get(id(found.value), False))
         if self.is_first and not is_own:
             self.ignored.update(found.ignored)
-        lost = [key for key in found.ignored if key not in self.ignored]
+        lost = [key for key in found.ignored if key not in self.ignored and key not in retired(found.record.cls)]
         self.check_properties(found, lost)
         for name in found.absent if lost else ():
             if found.has_default(name) and name not in found.record.excluded and (self.is_first or name not in self.absent):

@@ -15,6 +15,7 @@ from .hints import ANY, Hint, hint_of
 from .labels import labels_of, member_named
 from .normalizing import is_changed, with_zones
 from .records import CACHED_TYPE_COUNT_MAX, MISSING, lineage
+from .removals import REMEDY, retired
 from .shapes import BINARY, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, OtherClass, Problem, Shape, is_plain, spread
 
 # The name of a stored class comes from outside.
@@ -68,7 +69,7 @@ class Reader:
         self.keeps_unfit = False
         # By id: what the hint has made of JSON's types. By name: the classes for which it asks for another.
         self.converted: dict[object, object] = {}
-        # By id: the records that may have taken defaults, and whether their own class has written them.
+        # By id: the records that may have taken defaults or dropped keys, and whether their own class has written them.
         self.incomplete: dict[int, bool] = {}
         # By id: the instances whose class the shapes have decided.
         self.identified: dict[int, object] = {}
@@ -300,9 +301,11 @@ class Reader:
         """Reads a named tuple whose fields have changed."""
         stored = dict(zip(labels, zip(data, spread(self.table[index][1], len(data)), strict=True), strict=True))
         names, items = hint.cls._fields, dict(hint.cls._field_defaults)
-        if (lost := stored.keys() - names) and names - stored.keys():
+        if (lost := stored.keys() - names - retired(hint.cls)) and names - stored.keys():
             self.doubts.append(Problem(f"has the field {min(lost)!r} of {hint}, which may have been renamed; keep that field"))
             stored = {name: stored[label] for name, label in zip(names, labels, strict=False) if label in lost} | stored
+        elif lost and self.is_strict:
+            self.doubts.append(Problem(f"is stored, but {hint} drops it; {REMEDY}", min(lost)))
         for position, name in enumerate(names):
             before = self.conversion_count, len(self.incomplete)
             try:
@@ -356,7 +359,7 @@ class Reader:
         if record.is_model and unset:
             keys = list(stored)
             record.given_names(value).difference_update(record.name_of.get(keys[at], keys[at]) for at in unset)
-        if not entries.exact.keys() >= hints.keys() or entries.unknown and record.derived:
+        if not entries.exact.keys() >= hints.keys() or entries.unknown and (self.is_strict or record.derived):
             self.incomplete[id(value)] = is_same
         return value
 

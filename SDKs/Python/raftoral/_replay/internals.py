@@ -30,7 +30,7 @@ def check() -> None:
     try:
         operator.attrgetter(*_SELF_CANCELLERS, "futures._set_result_unless_cancelled", "Lock._loop")(asyncio)
         operator.attrgetter("Task._fut_waiter", "tasks._GatheringFuture")(asyncio)
-        operator.attrgetter("_errors")(asyncio.TaskGroup())
+        operator.attrgetter("_errors", "_parent_task")(asyncio.TaskGroup())
         operator.attrgetter("f_code.co_qualname")(frame_at())
     except AttributeError as error:
         raise UsageError(
@@ -144,6 +144,12 @@ def generator_of_block(frame: FrameType) -> FrameType | None:
     while frame.f_back and ("__aenter__" in (frame.f_code.co_name, frame.f_back.f_code.co_name) or _module(frame) == "contextlib"):
         frame = frame.f_back
     return frame if frame.f_code.co_flags & inspect.CO_ASYNC_GENERATOR else None
+
+
+def host_of_group(caller: FrameType) -> object:
+    """For a caller of `add_done_callback` that is a task group of asyncio or anyio: the task that has opened it."""
+    group = caller.f_locals.get("self") if caller.f_code.co_qualname.startswith("TaskGroup.") else None
+    return getattr(group, "_parent_task", None) or getattr(getattr(group, "cancel_scope", None), "_host_task", None)
 
 
 def awaits_task(callback: object) -> bool:

@@ -50,6 +50,8 @@ class Task(asyncio.Task[Any]):
     is_unwanted = False
     # It has worked for a saga within which it does not run.
     is_shared = False
+    # The task that has opened its group, and waits for it. Only a task within a scope knows that.
+    group_host: object = None
     # The scopes that are around all code that has awaited it.
     waiter_scopes: set[object] | None = None
 
@@ -79,6 +81,8 @@ class Task(asyncio.Task[Any]):
         if self.scopes and internals.awaits_task(callback) and isinstance(waiter := asyncio.current_task(self.get_loop()), Task):
             around = set(waiter.current_scopes())
             self.waiter_scopes = around if self.waiter_scopes is None else around & self.waiter_scopes
+        if self.scopes and not self.group_host:
+            self.group_host = internals.host_of_group(frame_at(1))
         super().add_done_callback(callback, context=contextvars.copy_context() if context is None else context)
 
     def take_undo(self) -> Any:

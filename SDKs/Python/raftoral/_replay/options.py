@@ -6,7 +6,7 @@ from typing import Any, Literal, TypedDict
 
 from .._wire.messages import Duration, seconds
 from .._wire.settings import check_names
-from .loop import current_task, scopes
+from .loop import Task, current_task, scopes
 from .operations import StepOptions
 from .run import Run
 from .updates import UpdateScope
@@ -53,8 +53,22 @@ def step_name(run: Run, body: Any) -> str:
     return name
 
 
+def _may_serve_others(run: Run, task: Task, update: UpdateScope) -> bool:
+    """A task that its handler does not await may consume a queue. After a reset, another update could be its creator."""
+    while task.parent and update in task.scopes:
+        host = task.group_host
+        is_in_own_group = isinstance(host, Task) and (host is task.parent or update in host.scopes)
+        is_in_own_group |= host is run.updates.begun.get(update.id, False)
+        if not (task.born == run.moment or is_in_own_group or update in (task.waiter_scopes or ())):
+            return True
+        task = task.parent
+    return False
+
+
 def step_id(run: Run, name: str, is_chosen: bool) -> tuple[str, bool]:
     """The steps of an update are counted apart, because updates overlap."""
     if (within := scopes.get()) and isinstance(within[0], UpdateScope):
         name = f"{within[0].id}/{name}"
+        if run.rules.is_strict and _may_serve_others(run, current_task(run), within[0]):
+            return run.step_ids.next(name, current_task(run), run, is_chosen)[0], False
     return run.step_ids.next(name, current_task(run), run, is_chosen)

@@ -32,7 +32,8 @@ class Attempt:
             self._lack_key(
                 f"{step.id} has no safe key, because its number may depend on which of several results came first: "
                 f"name each such step, even if only one branch takes it, "
-                f"as in {'undo' if step.compensation else 'ctx'}.options(name=f'{step.name}-{{item.id}}')"
+                f"as in {'undo' if step.compensation else 'ctx'}.options(name=f'{step.name}-{{item.id}}'). "
+                "If an update handler has created its task, await that at once, as by gather, or create it in the function"
             )
         return step.run.key(step.id)
 

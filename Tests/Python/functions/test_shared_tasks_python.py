@@ -8,7 +8,7 @@ import pytest
 import raftoral
 from raftoral._wire import values
 
-from functions.memory_history import Decider, History
+from functions.memory_history import Decider, History, decide
 
 
 def act(item) -> None: ...
@@ -107,3 +107,28 @@ def test_a_timeout_ends_the_work_that_waits_for_a_limiter(limiter, is_tie):
         history.complete("a#1", values.pack(None))
         assert history.decide(decider) is None
     assert list(history.steps) == ["next#1"]
+
+
+@pytest.mark.parametrize("is_gathered", [False, True])
+@pytest.mark.parametrize("covers_group", [False, True])
+def test_a_group_begins_no_work_while_its_timeout_waits_for_a_step(covers_group, is_gathered):
+    async def work(ctx):
+        async def late():
+            await ctx.sleep(2)
+            await ctx.options(name="late").step(act, "b")
+
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(1 if covers_group else None), asyncio.TaskGroup() as group:
+                group.create_task(late())
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(None if covers_group else 1):
+                        step = ctx.step(act, "a")
+                        await (asyncio.gather(step) if is_gathered else step)
+
+    history = History("work", "runs")
+    for event in history.fire, history.fire, lambda: history.complete("act#1", values.pack(None)):
+        assert decide(history, work, True) is None
+        event()
+    assert decide(history, work, True) is None
+    assert list(history.steps) == ([] if covers_group else ["late#1"])
+    assert history.is_closed == covers_group

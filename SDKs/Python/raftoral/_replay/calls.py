@@ -9,6 +9,7 @@ from .._wire.messages import command, duration
 from .._wire.rules import digest, has_notes
 from . import results
 from .definitions import Definition
+from .groups import await_cancellation
 from .loop import Future, current_task
 from .operations import Activity, Child, Step, StepOptions, now
 from .options import CallOptions, checked, step_id, step_name
@@ -67,6 +68,7 @@ class Calls:
     ) -> Any:
         run = self._run
         run.check_access()
+        await await_cancellation(run)
         name, hint = self._name or step_name(run, body), run.convert(run.rules.result_hint, body, args, kwargs)
         saga = self._saga.admit(name) if self._saga else None
         operation_id, has_key = step_id(run, name, self._name is not None)
@@ -96,6 +98,7 @@ class Calls:
             run.refuse(f"only a step has the option undo: register the compensation of {name} by the saga's undo(...)")
         if self._options.queue in (None, run.queue):
             run.refuse(f"Temporal's workers have their own queue: write ctx.options(queue=...).activity('{name}', ...)")
+        await await_cancellation(run)
         packed = run.stored(run.rules.pack_all, args, what=f"the input of {name}")
         current_task(run).drop_undos()
         saga = self._saga.admit(name) if self._saga else None

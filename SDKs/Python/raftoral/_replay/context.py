@@ -20,6 +20,7 @@ from . import results
 from .blocks import Saga
 from .calls import Calls, begin_child
 from .definitions import TypedDefinition
+from .groups import await_cancellation
 from .internals import calling_line, running_loop
 from .operations import now
 from .run import ContinueAsNew, Run
@@ -144,12 +145,15 @@ class Context(Calls):
         # Format 1 has started its child even if the hint could not be read.
         if run.rules.format > 1:
             run.convert(function._hint_for, run.rules)
+        await await_cancellation(run)
         result = await (child := begin_child(run, function, args, kwargs, True))
         hint = function._hint_for(run.rules)
         return cast(R, results.read(run, child.id, result, hint, function.name, function._is_remote))
 
     async def start_child(self, function: TypedDefinition[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> str:
         """Starts a run that outlives this one, and returns its id."""
+        self._run.check_access()
+        await await_cancellation(self._run)
         await (child := begin_child(self._run, function, args, kwargs, False))
         return child.workflow_id
 

@@ -112,6 +112,17 @@ def is_gathering(future: asyncio.Future[Any]) -> bool:
     return type(future).__name__ == "_GatheringFuture"
 
 
+def awaited_leaves(future: Any) -> Iterator[object]:
+    """What a task waits for, through other tasks and `gather`."""
+    if isinstance(future, asyncio.Task):
+        yield from awaited_leaves(awaited_future(future))
+    elif is_gathering(future):
+        for child in future._children:
+            yield from awaited_leaves(child)
+    else:
+        yield future
+
+
 def leaves_failed_group(task: asyncio.Task[Any]) -> bool:
     """Before Python 3.13, a `TaskGroup` swallows a cancellation while it waits for the siblings of a failed task."""
     for frame in waiting_frames(task):

@@ -50,7 +50,7 @@ class Task(asyncio.Task[Any]):
     is_unwanted = False
     # It has worked for a saga within which it does not run.
     is_shared = False
-    # The task that has opened its group, and waits for it. Only a task within a scope knows that.
+    # The task that has opened its group, and waits for it.
     group_host: object = None
     # The scopes that are around all code that has awaited it.
     waiter_scopes: set[object] | None = None
@@ -81,7 +81,7 @@ class Task(asyncio.Task[Any]):
         if self.scopes and internals.awaits_task(callback) and isinstance(waiter := asyncio.current_task(self.get_loop()), Task):
             around = set(waiter.current_scopes())
             self.waiter_scopes = around if self.waiter_scopes is None else around & self.waiter_scopes
-        if self.scopes and not self.group_host:
+        if not self.group_host:
             self.group_host = internals.host_of_group(frame_at(1))
         super().add_done_callback(callback, context=contextvars.copy_context() if context is None else context)
 
@@ -149,7 +149,8 @@ class _FixedLoop(_Base):  # type: ignore[misc]
 class RunLoop(_FixedLoop):
     # A run has more attributes than the 30 that Python keeps without a dictionary.
     __slots__ = (
-        "cancel_scopes", "deferred", "feeder", "generator_sagas", "is_abandoned", "is_evicted", "is_read_only", "mistake",
+        "cancel_scopes", "deferred", "feeder", "generator_sagas", "idle_waiters",
+        "is_abandoned", "is_evicted", "is_read_only", "mistake",
         "moment", "outer", "progress", "ready", "serials", "task_counts", "tasks",
     )  # fmt: skip
 
@@ -174,6 +175,8 @@ class RunLoop(_FixedLoop):
         self.generator_sagas: dict[object, FrameType] = {}
         # Counts the events that have woken the code.
         self.moment = 0
+        # They continue when all other code is blocked.
+        self.idle_waiters: list[Future] = []
         self.is_evicted = self.is_read_only = False
         # Fails the workflow task, also if the code has caught it.
         self.mistake: BaseException | None = None
@@ -206,6 +209,9 @@ class RunLoop(_FixedLoop):
                     self.cancel_scopes.resume_unless_idle(self.progress)
                 elif iteration_count % _SPIN_COUNT == 0:
                     self.cancel_scopes.resume()
+            while not ready and self.idle_waiters:
+                if not (waiter := self.idle_waiters.pop(0)).done():
+                    waiter.set_result(None)
             if not ready:
                 return
             callback_count += len(ready)

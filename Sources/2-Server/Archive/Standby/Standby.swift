@@ -40,6 +40,8 @@ package final class Standby {
     private let environment: Environment
     private let limits: Limits
     private let bugs: ArchiveBugs
+    /// A promotion has asked since the last look for its cut.
+    private var isHurried = false
     private var random: SeededRandom
     private var source: (chain: ArchiveChain, replayer: Replayer)?
     /// Set while the cluster has several groups.
@@ -122,7 +124,10 @@ package final class Standby {
     }
 
     /// Ends the pause between two reads of the archive, so that a seal or a stop takes effect at once.
-    package func hurry() { pause?.fulfill(()) }
+    package func hurry() {
+        isHurried = true
+        pause?.fulfill(())
+    }
 
     /// `report.provenID` gets this value when the standby has read its whole store.
     package func prove(_ id: UInt64) { if id != 0 { scrub.wantedID = id } }
@@ -185,6 +190,10 @@ package final class Standby {
         -> StandbyError?
     {
         replayer.undividedIndex = nil
+        // Clients wait during a planned switch, and the ends of all chains take many requests.
+        if exchange(&isHurried, with: false), chains.parts.count > 1, let cut = try await chain.storedCut() {
+            return try await pass(cut, chain, replayer)
+        }
         try await chains.refresh()
         contactAt = now
         guard let first = chains.parts.first?.end else { throw chains.first.lack(of: 1) }

@@ -21,6 +21,7 @@ extension Shards {
         locate(DeleteWorkflowRequest.self) { $0.workflowID }
         merge(ListLimitsRequest.self)
         merge(GetNamespaceUsageRequest.self)
+        spread(GetWorkerLimitsRequest.self)
         spread(GetWaitsRequest.self)
         merge(ListQueuesRequest.self)
         merge(ListLostAttemptsRequest.self)

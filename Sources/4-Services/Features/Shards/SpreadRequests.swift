@@ -37,7 +37,12 @@ extension Temporal.ShutdownWorkerRequest: SpreadRequest {
 }
 
 /// A worker does not start without the answer. So if the home is slow, any shard gives it from its copy of the settings.
-extension Temporal.DescribeNamespaceRequest: SpreadRequest {
+protocol SettingsRequest: SpreadRequest {}
+
+extension Temporal.DescribeNamespaceRequest: SettingsRequest {}
+extension GetWorkerLimitsRequest: SettingsRequest {}
+
+extension SettingsRequest {
     func spread(_ call: any ServiceCall, _ router: Router, _ workflows: Workflows) {
         var waiting: (any ServiceCall)? = call
         let askOthers = workflows.node.clock.schedule(after: .milliseconds(500)) { [weak router] in

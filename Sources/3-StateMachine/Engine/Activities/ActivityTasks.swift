@@ -200,7 +200,7 @@ extension ActivityPart {
             startedTime: .init(milliseconds: activity.startedMilliseconds), attempt: activity.attempt,
             scheduleToCloseTimeout: activity.attributes.scheduleToCloseTimeout,
             startToCloseTimeout: activity.attributes.startToCloseTimeout,
-            heartbeatTimeout: activity.attributes.heartbeatTimeout, retryPolicy: activity.attributes.retryPolicy,
+            heartbeatTimeout: activity.attributes.heartbeatTimeout, retryPolicy: policyForWorker(of: activity),
             priority: Temporal.Priority.merge(activity.attributes.priority ?? [], into: run.request.priority),
             activityRunID: run.kind == .workflow ? "" : run.state.runID,
             propagatedNexusSerializationContext: run.kind == .workflow ? [] : run.standaloneActivity.nexusContext)

@@ -100,6 +100,17 @@ extension ActivityPart {
         return (activity.attributes.retryPolicy?.onMaxAttempts ?? run.namespace?.record.onMaxAttempts) == .pause
     }
 
+    /// Our SDKs keep a last attempt running that would pause, so they have to know the choice of the namespace.
+    func policyForWorker(of activity: PendingActivity) -> Temporal.RetryPolicy? {
+        var policy = activity.attributes.retryPolicy
+        if run.sdk.format > 0, activity.isLastAttempt, policy?.onMaxAttempts == nil,
+            run.namespace?.record.onMaxAttempts == .pause
+        {
+            policy?.nonRetryableErrorTypes.append(OnMaxAttempts.pause.errorType)
+        }
+        return policy
+    }
+
     /// Temporal's controls do not name a pause, and jobs send them to many runs. So they must not repeat a single attempt.
     func requireNoRepetition(by control: ActivityControl, _ rules: Rules) throws(ExecutionRejection) {
         guard control.endsPause, let index = open.index(of: control.names.activityID, rules), self[index].isExhausted,

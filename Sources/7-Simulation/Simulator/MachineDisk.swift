@@ -8,6 +8,7 @@ final class MachineDisk: Disk, @unchecked Sendable {
     private let disk: FaultDisk
     private let liesAboutSync: Bool
     var isGone = false
+    var syncDelay: SyncDelay?
     /// Of the newest operation.
     private(set) var path = ""
 
@@ -49,6 +50,7 @@ final class MachineDisk: Disk, @unchecked Sendable {
 
     func synchronizeDirectory(_ directory: String) throws(DiskError) {
         try check("synchronize directory", directory)
+        syncDelay?.count += 1
         try disk.synchronizeDirectory(directory)
     }
 
@@ -95,6 +97,7 @@ private final class MachineFile: DiskFile {
 
     func synchronizeData() throws(DiskError) {
         try disk.check("synchronize", path)
+        disk.syncDelay?.count += 1
         if !liesAboutSync { try file.synchronizeData() }
     }
 

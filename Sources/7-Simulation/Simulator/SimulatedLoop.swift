@@ -31,6 +31,8 @@ public final class SimulatedLoop: @unchecked Sendable {
     var onTurn: () -> Void = {}
     /// Work items take this long.
     var workLatency: ClosedRange<UInt64> = 50_000...400_000
+    /// Their syncs take this long besides.
+    var syncDelay: SyncDelay?
     private var pendingWork: [UInt64: PendingWork] = [:]
     private var heldWork: [UInt64] = []
     private var nextWork: UInt64 = 0
@@ -170,7 +172,11 @@ public final class SimulatedLoop: @unchecked Sendable {
     private func runWork(_ number: UInt64) {
         if phase == .paused { return heldWork.append(number) }
         guard phase == .running, let work = pendingWork.removeValue(forKey: number) else { return }
-        deliver(work.run())
+        let syncCount = syncDelay?.count ?? 0
+        let completion = work.run()
+        guard let syncDelay, syncDelay.time > 0, syncDelay.count > syncCount else { return deliver(completion) }
+        pendingWork[number] = PendingWork { completion }
+        syncDelay.wait(since: syncCount) { [self] in runWork(number) }
     }
 
     // MARK: - Clock

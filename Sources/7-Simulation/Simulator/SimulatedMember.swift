@@ -13,6 +13,7 @@ final class SimulatedMember {
     let slot: Int
     let host: String
     let disk: FaultDisk
+    let syncDelay: SyncDelay
     let log: EventLog
     private let simulation: Simulation
     private var random: SeededRandom
@@ -47,9 +48,10 @@ final class SimulatedMember {
         log = EventLog(world: simulation.world)
         random = simulation.world.random("\(["n": "member", "s": "standby"][prefix] ?? prefix) \(slot)")
         disk = FaultDisk(seed: random.next())
+        syncDelay = SyncDelay(simulation.world)
         let drift = Int64(simulation.profile.driftPartsPerMillionMax)
         driftPartsPerMillion = drift == 0 ? 0 : Int64.random(in: -drift...drift, using: &random)
-        wallOffsetMilliseconds = Int64.random(in: -500...500, using: &random)
+        wallOffsetMilliseconds = simulation.world.skippedMilliseconds + Int64.random(in: -500...500, using: &random)
     }
 
     /// The group that its flags name.
@@ -79,6 +81,7 @@ final class SimulatedMember {
         loop.workLatency = simulation.profile.workLatency
         loop.promptTurnsPerMille = simulation.profile.promptTurnsPerMille
         let machineDisk = MachineDisk(disk, liesAboutSync: simulation.options.bugs.contains(.lyingDisk))
+        (loop.syncDelay, machineDisk.syncDelay) = (syncDelay, syncDelay)
         self.loop = loop
         self.machineDisk = machineDisk
         coldStores = [SimulatedBucket.Client(simulation.coldBucket, on: loop)]

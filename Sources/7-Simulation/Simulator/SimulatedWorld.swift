@@ -13,6 +13,8 @@ public final class SimulatedWorld {
     public private(set) var traceHash: UInt64 = 0xCBF2_9CE4_8422_2325
     /// The calls of clients and workers that have had a final answer.
     var callCount = 0
+    /// The outages that only the clocks of the machines show. A new machine begins with them.
+    var skippedMilliseconds: Int64 = 0
     /// The loop whose code runs at the moment.
     var current: SimulatedLoop?
     /// Gets a line for everything that is traced, to find where two runs begin to differ.

@@ -154,6 +154,16 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     /// A recovered group continues after the last term of one log, which a lost node may have passed.
     func forgetTerms(of group: GroupID) { leaders = leaders.filter { $0.key.group != group } }
 
+    /// One group continues from a backup of this index.
+    func rewind(_ group: GroupID, to index: LogIndex) {
+        forgetTerms(of: group)
+        applied = applied.filter { $0.key.group != group }
+        (highestApplied[group], replicas[group], commits[group]) = (nil, nil, nil)
+        logs[group]?.removeAll { $0.index > index }
+        (records, endings) = ([:], [:])
+        groups.didMissEntries()
+    }
+
     /// A restore takes the runs back in time, so they may record other results and end again.
     func forgetRuns() { (records, endings, logs) = ([:], [:], [:]) }
 

@@ -86,7 +86,7 @@ final class GroupDisasters {
 
     /// All machines are lost. Returns when each group of the newest backup has one node, in any order.
     func restore() {
-        guard let (manifest, parts) = newest, let groups = simulation.groups else { return }
+        guard let manifest = newest?.manifest else { return }
         simulation.statistics.restores += 1
         for member in simulation.active {
             member.lose()
@@ -95,41 +95,62 @@ final class GroupDisasters {
         checker.forgetRuns()
         simulation.forgetCluster(succeededBy: 0)
         for (place, part) in manifest.parts.shuffled(using: &simulation.random).enumerated() {
-            simulation.operators.log.record("restores group \(part.group) at index \(part.index)")
-            found(part.group, rule: Disasters.restoreRule) { [self] first, refounding in
-                try BackupManifest.prepare("/backup", disk: first.disk)
-                for (group, backup) in parts.sorted(by: { $0.key < $1.key }) {
-                    first.disk.setContents(manifest.stagedPath(of: group, in: "/backup"), backup.file)
-                }
-                try manifest.complete(in: "/backup", disk: first.disk)
-                let outcome = try await ClusterRestore.restore(
-                    "/backup", into: SimulatedMember.dataDirectory, address: first.address,
-                    machines: Node.machines(limits: limits), disk: first.disk, work: simulation.operators.loop,
-                    randomSeed: simulation.random.next(), group: part.group, through: place == 0 ? nil : refounding,
-                    limits: limits)
-                let store = try OfflineStore(on: first.disk.copy(), limits: limits)
-                if let problem = try parts[part.group]?.state.difference(from: store) {
-                    checker.fail(Disasters.restoreRule, "group \(part.group): \(problem)")
-                }
-                return outcome.identity
+            restore(part.group, joins: place > 0)
+        }
+    }
+
+    /// The machines of one group are lost, and it returns to the newest backup. Precondition: `canLose`.
+    func restore(only group: GroupID) {
+        guard let backup = newest?.parts[group] else { return }
+        simulation.statistics.restores += 1
+        for member in machines(of: group) {
+            member.lose()
+            member.forgetCluster()
+        }
+        checker.rewind(group, to: backup.index)
+        restore(group, joins: true, isAlone: true)
+    }
+
+    private func restore(_ group: GroupID, joins: Bool, isAlone: Bool = false) {
+        guard let (manifest, parts) = newest, let groups = simulation.groups else { return }
+        simulation.operators.log.record("restores group \(group) at index \(parts[group]?.index ?? 0)")
+        found(group, rule: Disasters.restoreRule) { [self] first, refounding in
+            try BackupManifest.prepare("/backup", disk: first.disk)
+            for (group, backup) in parts.sorted(by: { $0.key < $1.key }) {
+                first.disk.setContents(manifest.stagedPath(of: group, in: "/backup"), backup.file)
             }
-            groups.wait(for: "the restore", rule: Disasters.restoreRule) {
-                !isUnderWay && simulation.leader(of: part.group) != nil
+            try manifest.complete(in: "/backup", disk: first.disk)
+            let outcome = try await ClusterRestore.restore(
+                "/backup", into: SimulatedMember.dataDirectory, address: first.address,
+                machines: Node.machines(limits: limits), disk: first.disk, work: simulation.operators.loop,
+                randomSeed: simulation.random.next(), group: group, through: joins ? refounding : nil,
+                limits: limits)
+            let store = try OfflineStore(on: first.disk.copy(), limits: limits)
+            if let problem = try parts[group]?.state.difference(from: store, rejoined: isAlone ? membership : nil) {
+                checker.fail(Disasters.restoreRule, "group \(group): \(problem)")
             }
+            return outcome.identity
+        }
+        groups.wait(for: "the restore", rule: Disasters.restoreRule) {
+            !isUnderWay && simulation.leader(of: group) != nil
         }
     }
 
     // MARK: - `raftoral cluster recover --join`
 
-    /// Only the disk with the group's newest log survives, so the workloads continue with all their checks.
-    func loseGroup(_ group: GroupID) {
+    func canLose(_ group: GroupID) -> Bool {
         let lost = machines(of: group)
         let staying = simulation.active.filter { member in !lost.contains { $0 === member } }
         // The checks of an archive expect the indexes of a chain to continue.
-        guard simulation.statistics.recoveries == 0, simulation.areMembersSteady, simulation.archive == nil,
-            !simulation.backups.isFetching, staying.allSatisfy({ $0.nodeID != nil }),
-            lost.allSatisfy({ $0.workflowGroup?.id == group }), keepsMembership(with: staying)
-        else { return }
+        return simulation.areMembersSteady && simulation.archive == nil && !simulation.backups.isFetching
+            && staying.allSatisfy { $0.nodeID != nil } && lost.allSatisfy { $0.workflowGroup?.id == group }
+            && keepsMembership(with: staying)
+    }
+
+    /// Only the disk with the group's newest log survives, so the workloads continue with all their checks.
+    func loseGroup(_ group: GroupID) {
+        guard simulation.statistics.recoveries == 0, canLose(group) else { return }
+        let lost = machines(of: group)
         simulation.statistics.recoveries += 1
         for member in lost {
             member.lose()

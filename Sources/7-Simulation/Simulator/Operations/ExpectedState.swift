@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralCluster
+import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralRaft
 import RaftoralStorage
@@ -15,9 +16,15 @@ struct ExpectedState {
 
     /// Describes how the first store of a new cluster differs from what the log leads to.
     /// - Parameter formerFence: the fence at `index`, if it is known. The new cluster has cleared it.
-    func difference(from restored: OfflineStore, formerFence: FenceState? = nil) throws -> String? {
+    /// - Parameter rejoined: the running cluster to which the group returns alone. It then skips the indexes that it may have used.
+    func difference(from restored: OfflineStore, formerFence: FenceState? = nil, rejoined: MembershipState? = nil)
+        throws
+        -> String?
+    {
         let expected = try OfflineStore(on: earlierDisk.copy(), limits: restored.limits)
-        let fence = try replayLog(in: expected)
+        let next = try rejoined != nil ? restored.read { $1.head.metadata.index } : index + 1
+        let fence = try replayLog(
+            in: expected, continuingAt: next, shards: rejoined?.lastShards(of: restored.group) ?? [])
         if let formerFence, formerFence != fence { return "the fence differs" }
         let (right, found) = (try expected.checksums(), try restored.checksums())
         if let table = right.tables.first(where: { !found.tables.contains($0) }) {
@@ -30,7 +37,9 @@ struct ExpectedState {
         return try expected.engine().hasSameState(as: restored.engine()) ? nil : "the state in memory differs"
     }
 
-    private func replayLog(in store: OfflineStore) throws -> FenceState {
+    private func replayLog(in store: OfflineStore, continuingAt next: LogIndex, shards: [NamespacePlace]) throws
+        -> FenceState
+    {
         var fence = FenceState()
         let batch = try store.read { machine, stored in
             for entry in entries
@@ -38,9 +47,10 @@ struct ExpectedState {
                 try machine.replay(entry.data, at: entry.index, from: stored.database)
             }
             fence = machine.fence
-            machine.didRewind(to: index + 1)
+            machine.didRewind(to: next)
+            if !shards.isEmpty { machine.replaceLostShards(shards, of: store.group, at: next) }
             var batch = StateBatch(head: stored.head)
-            batch.head.metadata.index = index + 1
+            batch.head.metadata.index = next
             machine.fill(&batch)
             return batch
         }

@@ -10,7 +10,7 @@ import RaftoralWorkflows
 /// The state store of the workflows, on a disk from which no node runs.
 struct OfflineStore {
     let limits: Limits
-    private let group: GroupID
+    let group: GroupID
     private let disk: FaultDisk
     private let directory: String
     private let machines: StateMachines

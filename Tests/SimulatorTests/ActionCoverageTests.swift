@@ -31,7 +31,8 @@ final class ActionCoverageTests: XCTestCase {
             // Among all features, a call seldom finds an activity open.
             let features: Set<Feature> =
                 seed % 2 == 0
-                ? [.activities, .controls, .standalone] : Set(Feature.allCases).subtracting(troubles)
+                ? [.activities, .controls, .standalone]
+                : Set(Feature.allCases).subtracting(troubles.union(Feature.ofBadDays))
             options.drawPlan(features: features, groups: false)
             options.plan?.nodeCount = 1
             let outcome = simulate(options)

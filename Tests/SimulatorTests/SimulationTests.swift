@@ -152,8 +152,9 @@ final class SimulationTests: XCTestCase {
         }
     }
 
-    private static let allFeatures = Feature.allCases.filter { $0 != .lastingFaults }.map(\.rawValue).joined(
-        separator: ",")
+    private static let allFeatures = Feature.allCases.filter { $0 != .lastingFaults && !$0.isOfBadDays }.map(\.rawValue)
+        .joined(
+            separator: ",")
 
     private func traceLine(_ arguments: String) throws -> String {
         let process = Process()

@@ -74,6 +74,18 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
     package static let controlsActOnAll = Rule(.noSurprises, "a control acts on all its activities")
     package static let schedulesKeepPolicy = Rule(.noSurprises, "a schedule keeps its overlap policy")
     package static let outagesPause = Rule(.outages, "only an answer or a final failure fails a step that pauses")
+    package static let leasesAreRenewed = Rule(.outages, "a worker keeps its leases unless a majority fails")
+    package static let absenceEndsNoLease = Rule(.outages, "the cluster's own absence ends no lease")
+    package static let lateResultsAnswer = Rule(.outages, "a late result answers the pause of its attempt")
+    package static let stopsFailNoPolls = Rule(.outages, "an orderly stop fails no long poll")
+    package static let leadersAreElected = Rule(.progress, "a majority that can write elects a leader")
+    package static let timeFollowsClocks = Rule(
+        .honestStatus, "a cluster catches up with its clocks, or is reported as ahead")
+    package static let readersSeeOneHistory = Rule(
+        .history, "a reader gets the stored events, or an error after a rewind")
+    package static let formatsAreKept = Rule(.history, "only a worker that reads a run's format gets its tasks")
+    package static let parentsFindChildren = Rule(.messages, "a parent never collides with its own child")
+    package static let archiveKeepsItsSpan = Rule(.restorable, "the archive prunes only what is old")
     package static let callsAreAnswered = Rule(.noPoison, "a call gets an answer that the API documents")
 }
 

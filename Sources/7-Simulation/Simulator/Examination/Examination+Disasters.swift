@@ -10,13 +10,13 @@ import RaftoralTemporalMessages
 // The procedures that replace a cluster or a group. The clients and workers keep running, with their caches and their retries.
 extension Examination {
     /// An operator begins no such procedure in the middle of other trouble.
-    private func calmDown() -> Bool {
+    func calmDown() -> Bool {
         guard !lastingFaults.hasHadAny, replacedCluster == nil else { return false }
         cluster.pass(.seconds(30)) { cluster.world.now > cluster.disturbedUntil && cluster.groups?.isSettled != false }
         return cluster.groups?.isSettled != false && !hasFailed
     }
 
-    private func losingTime(_ procedure: () -> Void) {
+    func losingTime(_ procedure: () -> Void) {
         outside.era += 1
         // The new cluster serves before the procedure ends.
         outside.auditor.namespaces.deprecationTimes = [:]
@@ -61,7 +61,15 @@ extension Examination {
     }
 
     func promote(isPlanned: Bool, oldReturns: Bool) {
-        guard let archive = cluster.archive, !archive.bucket.hasLostObjects, calmDown() else { return }
+        guard cluster.archive?.bucket.hasLostObjects == false, calmDown() else { return }
+        promoteStandby(isPlanned: isPlanned) {}
+        if oldReturns, let replacedCluster { restart(replaced: replacedCluster) }
+    }
+
+    /// - Parameter prelude: what happens once the standby follows.
+    /// - Parameter keepsOld: the old machines run until the promotion ends, so they can announce the switch.
+    func promoteStandby(isPlanned: Bool, keepsOld: Bool = false, after prelude: () -> Void) {
+        guard let archive = cluster.archive, !plan.hasGroups else { return }
         let old = cluster
         wait(for: "a leader") { !leaders.isEmpty }
         let new = Simulation(old.options, beside: old)
@@ -73,13 +81,18 @@ extension Examination {
         machine.start()
         wait(for: "the standby to follow") { standbys.report(of: machine)?.phase == .following }
         guard let report = standbys.report(of: machine) else { return }
-        func switchOver(_ proof: Promotion.Proof) {
+        prelude()
+        func switchOff() {
             for member in old.active {
                 member.isSwitchedOff = true
                 member.end(silently: false, losesUnsynced: true)
             }
+        }
+        func switchOver(_ proof: Promotion.Proof) {
+            if !keepsOld { switchOff() }
             standbys.promote([report], team: [0], proof, log: outside.log)
             wait(for: "the promotion") { machine.node != nil }
+            switchOff()
         }
         if isPlanned {
             var index: LogIndex = 0
@@ -95,7 +108,6 @@ extension Examination {
         if let violation = old.checker.violation { new.checker.fail(violation.invariant, violation.detail) }
         old.checker.onViolation = { [unowned new] in new.checker.fail($0, $1) }
         (cluster, replacedCluster) = (new, old)
-        if oldReturns { restart(replaced: old) }
     }
 
     /// The machines boot again, and reach the bucket. A client still has their addresses.
@@ -123,9 +135,21 @@ extension Examination {
         }
     }
 
+    /// No plan lasts as long as its archive keeps its log.
+    func watchPruning() {
+        guard let archive = cluster.archive else { return }
+        let check = archive.bucket.didDelete
+        archive.bucket.didDelete = { [unowned outside] name in
+            check(name)
+            guard name.split(separator: "/").contains("log") else { return }
+            outside.auditor.report(.archiveKeepsItsSpan, "\(name) is deleted within \(outside.now / .seconds(1)) s")
+        }
+    }
+
     /// An archive that cannot be restored has `Probe.patience` to be healed, or to show in the status.
     func checkArchive() {
-        guard let archive = cluster.archive, let clusterID = cluster.active.first?.node?.clusterID else { return }
+        guard !plan.hasGroups, let archive = cluster.archive, let clusterID = cluster.active.first?.node?.clusterID
+        else { return }
         let end = cluster.world.now + Probe.patience
         while !hasFailed {
             var time: Int64?

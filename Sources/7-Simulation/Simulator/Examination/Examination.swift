@@ -11,6 +11,8 @@ final class Examination {
     let outside: Outside
     let clients: Clients
     let workers: Workers
+    /// Nil unless the plan has steps for it.
+    let app: App?
     private(set) lazy var lastingFaults = LastingFaults(self)
     /// A promotion replaces it.
     var cluster: Simulation
@@ -29,6 +31,8 @@ final class Examination {
         outside = Outside(cluster.world)
         clients = Clients(outside, cluster.network)
         workers = Workers(outside, cluster.network)
+        app = plan.hasApp ? App(outside, cluster.network) : nil
+        if plan.hasRoughFaults { app?.rules.workerAbsentUntil = .max }
         // A load balancer leaves out the machines that stay down.
         outside.addresses = { [unowned self] in
             (cluster.active + (replacedCluster?.active ?? [])).filter { !$0.isSwitchedOff }.map(\.address)
@@ -50,7 +54,7 @@ final class Examination {
     var hasFailed: Bool { cluster.checker.violation != nil || isStopped }
 
     func run() -> SimulationOutcome {
-        let phases = [begin, work, checkLastingFaults, heal, audit, checkArchive, checkNodes]
+        let phases = [begin, work, checkLastingFaults, heal, settleApp, audit, checkArchive, checkNodes]
         for phase in phases where !hasFailed { phase() }
         return finish()
     }
@@ -68,6 +72,8 @@ final class Examination {
         for endpoint in [Handler.endpoint, Handler.webEndpoint] where plan.usesNexus {
             perform { await self.clients.caller.send(Temporal.CreateNexusEndpointRequest(spec: endpoint)) }
         }
+        if let app { perform { [self] in await app.begin(shardCount: plan.shardCount, clients.caller) } }
+        watchPruning()
         workers.begin(for: plan)
     }
 
@@ -118,6 +124,14 @@ final class Examination {
         }
     }
 
+    private func settleApp() {
+        guard let app else { return }
+        var isSettled = false
+        app.settle { isSettled = true }
+        wait(for: "the functions", seconds: 400) { isSettled }
+        app.end()
+    }
+
     private func audit() {
         guard cluster.pass(.seconds(400), until: { hasFailed || clients.openStepCount == 0 }) else {
             return outside.auditor.report(
@@ -144,7 +158,7 @@ final class Examination {
     }
 
     private func checkJobs(_ runs: [Run]) async {
-        guard !plan.has("wrongClock") else { return }
+        guard !plan.has("wrongClock", "bootClocks") else { return }
         for step in plan.steps where step.words[0] == "batch" {
             let request = Temporal.DescribeBatchOperationRequest(namespace: defaultNamespace, jobID: step.tag)
             guard let job = await clients.read(request, step) else { continue }
@@ -163,6 +177,7 @@ final class Examination {
 
     private func finish() -> SimulationOutcome {
         workers.end()
+        app?.end()
         clients.end()
         lastingFaults.end()
         let former = replacedCluster?.finish()
@@ -232,7 +247,7 @@ extension SimulationOptions {
             profile.workLatency =
                 min(profile.workLatency.lowerBound, 2_000_000)...min(profile.workLatency.upperBound, 8_000_000)
             profile.chunkPerMille /= 10
-            profile.tickMilliseconds = 200
+            profile.tickMilliseconds = plan.hasApp ? 100 : 200
             profile.promptTurnsPerMille = max(profile.promptTurnsPerMille, 900)
             profile.snapshotEntryCount = random.drawLogarithmic(100...2_000)
             profile.keptEntryCount = random.draw(0...profile.snapshotEntryCount - 1)
@@ -240,6 +255,9 @@ extension SimulationOptions {
         (options.profile, options.weights, options.clientCount, options.nodeCount) = (profile, nil, 0, plan.nodeCount)
         (options.usesGroups, options.usesShards, options.usesArchive) = (false, false, plan.hasArchive)
         options.archiveProfile = ArchiveProfile()
+        if plan.has("bootClocks") {
+            options.archiveProfile?.configuration.keepMilliseconds = BadDay.archiveKeepMilliseconds
+        }
         options.groupProfile = nil
         options.hasTightLimits = hasTightLimits || seed % 2 == 0
         options.register = { registry, _ in SwiftCode.register(in: &registry) }

@@ -44,7 +44,7 @@ struct Action: Sendable {
         ofWorkflows, ofOperators, ofVerdicts, ofSchedules, ofActivities, ofAnswers, ofNexus, ofNamespaces,
         ofDeployments,
         ofTransfers,
-        ofVariables, ofFaults, ofClusters,
+        ofVariables, ofFaults, ofClusters, ofBadDays,
     ].flatMap { $0 }
     static let named = Dictionary(uniqueKeysWithValues: all.map { ($0.name, $0) })
 

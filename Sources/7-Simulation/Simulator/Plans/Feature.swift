@@ -5,6 +5,14 @@ package enum Feature: String, CaseIterable, Sendable {
     case pauses, controls, resets, repairs, batches, schedules, limits, standalone, variables, swift
     case exports, moves, repetitions, slowUpdates, nexus, webhooks, namespaces, outages
     case deployments, workerFaults, faults, proposalFaults, lastingFaults, distances, splits, backups, promotions
+    case functions, absentApps, slowDisks, hungDisks, bootClocks, restarts, switches, lostSites, lostGroups
+
+    /// `BadDayPlanner` draws the plans that have any of these.
+    static let ofBadDays: [Feature] = [
+        .functions, .absentApps, .slowDisks, .hungDisks, .bootClocks, .restarts, .switches, .lostSites, .lostGroups,
+    ]
+
+    var isOfBadDays: Bool { Self.ofBadDays.contains(self) }
 
     /// Whether it concerns all casts of a plan. Each cast draws the others for itself.
     var isOfCluster: Bool {
@@ -12,7 +20,7 @@ package enum Feature: String, CaseIterable, Sendable {
             .deployments, .workerFaults, .faults, .proposalFaults, .lastingFaults, .distances, .splits, .backups,
             .promotions,
         ]
-        .contains(self)
+        .contains(self) || isOfBadDays
     }
 
     /// Whether its actions aim at one workflow.

@@ -8,6 +8,8 @@ struct Planner {
     private var castCount = 0
     private var plan = Plan()
 
+    /// The share of the plans without chosen features that `BadDayPlanner` draws.
+    private static let badDaysPerMille = 0
     private static let stepCounts: ClosedRange<Int> = 400...1_600
     /// With chosen features all casts are alike, and fewer steps suffice.
     private static let chosenStepCounts: ClosedRange<Int> = 100...400
@@ -16,6 +18,10 @@ struct Planner {
     /// - Parameter chosen: nil if the seed chooses the features.
     /// - Parameter shards: whether the cluster has several groups; nil if the seed decides.
     static func plan(seed: UInt64, features chosen: Set<Feature>? = nil, shards: Bool? = nil) -> Plan {
+        var kind = SimulatedWorld(seed: seed).random("kind of plan")
+        if chosen?.contains(where: \.isOfBadDays) ?? kind.chance(perMille: badDaysPerMille) {
+            return BadDayPlanner.plan(seed: seed, features: chosen, shards: shards)
+        }
         var planner = Planner(random: SimulatedWorld(seed: seed).random("plan"), chosen)
         planner.drawCluster(shards)
         planner.drawSteps()
@@ -27,7 +33,7 @@ struct Planner {
     private mutating func drawFeatures(ofCluster: Bool, shares: [Int]) -> Set<Feature> {
         let share = random.pick(shares) ?? 0
         let drawn = Feature.allCases.filter {
-            chosen?.contains($0) ?? ($0.isOfCluster == ofCluster && random.chance(perMille: share))
+            chosen?.contains($0) ?? ($0.isOfCluster == ofCluster && !$0.isOfBadDays && random.chance(perMille: share))
         }
         return Set((drawn + drawn.flatMap(\.needs) + [.workflows]).filter { $0.isOfCluster == ofCluster })
     }

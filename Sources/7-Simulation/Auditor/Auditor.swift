@@ -49,6 +49,10 @@ package final class Auditor {
     package var schedulePauses: [(prefix: String, begin: Int64, end: Int64)] = []
     private var values: [String: [UInt64: [UInt8]]] = [:]
 
+    package let traffic = Traffic()
+    /// Nil unless the plan has no faults.
+    package var calm: Calm?
+
     package init() {}
 
     /// Each rule has at most one finding for each workflow id.
@@ -112,6 +116,7 @@ package final class Auditor {
 
     /// A restore or a promotion has lost the last moments of the cluster. What happened in them may happen again.
     package func timeHasGoneBack() {
+        traffic.timeHasGoneBack()
         for call in calls {
             call.mustAct = false
             // What has refused the call may be undone, while the call itself is in the backup.
@@ -143,6 +148,7 @@ package final class Auditor {
         checkPolicies(evidence)
         checkSchedulePauses(evidence)
         checkPins(evidence)
+        Predictions(self, evidence).check()
         for prefix in exclusiveSchedules { checkSchedule(prefix, evidence) }
     }
 

@@ -109,7 +109,7 @@ package struct Decision {
         self.digest = digest
         closePolicies = commands.compactMap {
             if case .startChildWorkflowExecutionCommandAttributes(let child) = $0 {
-                child.parentClosePolicy
+                child.parentClosePolicy == .unspecified ? .terminate : child.parentClosePolicy
             } else {
                 nil
             }

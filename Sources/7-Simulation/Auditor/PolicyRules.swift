@@ -28,6 +28,8 @@ extension Auditor {
             return timeout == 0 || answered < sent + timeout ? (.timesAreKept, "times out early") : nil
         case (.activityTaskScheduledEventAttributes(let activity), .activityTaskTimedOut),
             (.activityTaskScheduledEventAttributes(let activity), .activityTaskFailed):
+            // `ActivityPredictions` has the exact rules.
+            if run.isSample { return nil }
             let isRetried =
                 activity.retryPolicy?.maximumAttempts == 0 && step.withdrawalTime == nil && !end.forbidsRetry
             // The timeout of the run also bounds its activities.
@@ -45,13 +47,17 @@ extension Auditor {
             .signalExternalWorkflowExecutionInitiatedEventAttributes(let signal), .signalExternalWorkflowExecutionFailed
         ):
             let id = signal.workflowExecution?.workflowID ?? ""
-            let wasOpen = evidence.runs(of: id).contains { $0.beginTime < sent && answered < $0.end?.time ?? .max }
+            let wasOpen = evidence.runs(of: id).contains {
+                $0.beginTime < sent && answered < $0.end?.time ?? .max
+                    && (!signal.childWorkflowOnly || $0.start.parentWorkflowExecution == run.execution)
+            }
             return wasOpen && hasOneClock && !incompleteIDs.contains(id)
                 ? (.failuresHaveCauses, "fails a signal to the open \(id)") : nil
         case (.startChildWorkflowExecutionInitiatedEventAttributes(let child), .startChildWorkflowExecutionFailed):
             let id = child.workflowID
             let wasTaken = evidence.runs(of: id).contains {
                 !hasOneClock || $0.beginTime <= answered && sent <= $0.end?.time ?? .max
+                    || !child.workflowIDReusePolicy.allowsStart(after: $0.status)
             }
             return wasTaken || incompleteIDs.contains(id) ? nil : (.failuresHaveCauses, "finds the free id \(id) taken")
         default: return nil
@@ -71,7 +77,7 @@ extension Auditor {
     }
 
     private func checkEnd(of run: Run, _ evidence: Evidence) {
-        guard let end = run.end, !run.isOfSwift else { return }
+        guard let end = run.end, !run.isOfSwift, !run.isSample else { return }
         let timeout = run.start.workflowRunTimeout.inMilliseconds
         if end.eventType == .workflowExecutionTimedOut, timeout == 0 || end.time < run.beginTime + timeout {
             report(.timesAreKept, "\(run.name) times out early")
@@ -101,10 +107,6 @@ extension Auditor {
             if count >= limit { report(.limitsHold, "\(run.name) begins its work beside \(count) others") }
         }
     }
-}
-
-extension Temporal.Duration? {
-    fileprivate var inMilliseconds: Int64 { map { $0.seconds * 1_000 + Int64($0.nanos) / 1_000_000 } ?? 0 }
 }
 
 extension Auditor {

@@ -77,21 +77,12 @@ extension Auditor {
 
     /// - Parameter listed: what a list says of the run, while nothing changes.
     package func compare(_ listed: Temporal.WorkflowExecutionInfo, with run: Run) {
-        var memo = (try? Temporal.Memo(decoding: run.start.memo))?.fields ?? [:]
-        func attributes(_ bytes: [UInt8]) -> [String: Temporal.Payload] {
-            (try? Temporal.SearchAttributes(decoding: bytes))?.indexedFields ?? [:]
+        let (memo, attributes) = run.properties(after: run.events.count)
+        if predicts(run) {
+            DescriptionPredictions(auditor: self).check(
+                listed, of: run, Expectation(self, .listsFollowHistory, of: run.workflowID, "in a list, \(run.name)"))
         }
-        var upserted: [String: Temporal.Payload] = [:]
-        for event in run.events {
-            switch event.attributes {
-            case .workflowPropertiesModifiedEventAttributes(let change):
-                memo.merge(change.upsertedMemo?.fields ?? [:]) { $1 }
-            case .upsertWorkflowSearchAttributesEventAttributes(let change):
-                upserted.merge(change.searchAttributes?.indexedFields ?? [:]) { $1 }
-            default: break
-            }
-        }
-        if upserted.contains(where: { attributes(listed.searchAttributes)[$0.key]?.data != $0.value.data }) {
+        if attributes.contains(where: { listed.attributes[$0.key]?.data != $0.value.data }) {
             report(.listsFollowHistory, "\(run.name) is listed with another search attribute")
         }
         if listed.status != run.status {
@@ -134,7 +125,7 @@ extension Run {
         return Temporal.text(of: end.result)
     }
 
-    var nextRunID: String? {
+    package var nextRunID: String? {
         switch end?.attributes {
         case .workflowExecutionCompletedEventAttributes(let end): end.newExecutionRunID
         case .workflowExecutionFailedEventAttributes(let end): end.newExecutionRunID
@@ -144,7 +135,7 @@ extension Run {
         }
     }
 
-    fileprivate var status: Temporal.WorkflowExecutionStatus {
+    var status: Temporal.WorkflowExecutionStatus {
         switch end?.eventType {
         case .workflowExecutionCompleted: .completed
         case .workflowExecutionFailed: .failed

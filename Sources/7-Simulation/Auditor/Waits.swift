@@ -43,6 +43,7 @@ extension Auditor {
         return senders.flatMap { run in
             run.steps.compactMap { step in
                 guard hasOneClock, step.end == nil, !run.isCopied(step.begin), let signal = step.signal,
+                    !signal.childWorkflowOnly,
                     let id = signal.workflowExecution?.workflowID,
                     let receiver = evidence.runs(of: id).last, receiver.isOpen, receiver.beginTime < step.begin.time,
                     !incompleteIDs.contains(id), evidence.traces(of: Effect(.signal, signal.signalName)).isEmpty
@@ -66,6 +67,8 @@ extension Auditor {
     }
 
     private func ownWaits(of run: Run, _ evidence: Evidence) -> [Wait] {
+        // The time of a calendar may be days away.
+        if run.isSample, !run.hasHadTask, run.start.firstWorkflowTaskBackoff.inMilliseconds > 30_000 { return [] }
         var waits: [Wait] = []
         let unseen = run.events.reversed().prefix { $0.eventType != .workflowTaskCompleted }
         if let event = unseen.last(where: \.needsWorkflowTask) {
@@ -129,7 +132,7 @@ extension Evidence {
 }
 
 extension Temporal.HistoryEvent {
-    fileprivate var needsWorkflowTask: Bool {
+    var needsWorkflowTask: Bool {
         switch eventType {
         case .workflowExecutionStarted, .workflowExecutionSignaled, .workflowExecutionCancelRequested,
             .childWorkflowExecutionStarted, .workflowExecutionUpdateAdmitted:

@@ -24,6 +24,10 @@ extension Temporal.Timestamp {
     var inMilliseconds: Int64 { seconds * 1_000 + Int64(nanos) / 1_000_000 }
 }
 
+extension Temporal.Duration? {
+    var inMilliseconds: Int64 { map { $0.seconds * 1_000 + Int64($0.nanos) / 1_000_000 } ?? 0 }
+}
+
 extension Temporal.HistoryEvent {
     var time: Int64 { eventTime?.inMilliseconds ?? 0 }
 

@@ -55,7 +55,7 @@ extension Action {
             }
             let request = Temporal.SignalWorkflowExecutionRequest(
                 namespace: defaultNamespace, workflowExecution: run, signalName: step.tag,
-                input: Temporal.payloads(text: text), requestID: step.tag)
+                input: Temporal.payloads(text: text), identity: "client", requestID: step.tag)
             await clients.write(request, step, noting: calls)
         },
         client("signalWithStart", .workflows, weight: 10, [.startedID, option, .order]) { clients, step in
@@ -121,7 +121,8 @@ extension Action {
                 return
             }
             let request = Temporal.RequestCancelWorkflowExecutionRequest(
-                namespace: defaultNamespace, workflowExecution: run, requestID: step.tag, reason: step.tag)
+                namespace: defaultNamespace, workflowExecution: run, identity: "client", requestID: step.tag,
+                reason: step.tag)
             await clients.write(request, step, noting: [call])
         },
         client("terminate", .terminations, weight: 3, [.id, target]) { clients, step in
@@ -134,7 +135,7 @@ extension Action {
                 return
             }
             let request = Temporal.TerminateWorkflowExecutionRequest(
-                namespace: defaultNamespace, workflowExecution: run, reason: step.tag)
+                namespace: defaultNamespace, workflowExecution: run, reason: step.tag, identity: "client")
             await clients.write(request, step, noting: [call])
         },
         client("prioritize", .attributes, weight: 1, [.id, .word(["1", "5"])]) { clients, step in

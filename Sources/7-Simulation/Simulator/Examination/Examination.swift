@@ -41,6 +41,7 @@ final class Examination {
         }
         outside.auditor.onFinding = { [unowned self] _ in isStopped = true }
         outside.hasGroups = plan.hasGroups
+        outside.auditor.calm = plan.calm(on: cluster.profile)
         cluster.servers[Webhooks.host] = Webhooks.server(outside)
         for cast in plan.firstSteps(of: "createSchedule").map(\.cast) {
             let part = plan.part(of: cast)
@@ -143,6 +144,7 @@ final class Examination {
             self.checkLimits(runs)
             await self.checkJobs(runs)
             self.runs = runs
+            if self.plan.has("sample") { await ListSurvey(self.clients).check() }
             self.cluster.statistics.executionsStarted = runs.count
             self.cluster.statistics.executionsEnded = runs.count { !$0.isOpen }
         }

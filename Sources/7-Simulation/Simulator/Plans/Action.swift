@@ -43,7 +43,7 @@ struct Action: Sendable {
     static let all: [Action] = [
         ofWorkflows, ofOperators, ofVerdicts, ofSchedules, ofActivities, ofAnswers, ofNexus, ofNamespaces,
         ofDeployments,
-        ofTransfers,
+        ofTransfers, ofSamples,
         ofVariables, ofFaults, ofClusters, ofBadDays,
     ].flatMap { $0 }
     static let named = Dictionary(uniqueKeysWithValues: all.map { ($0.name, $0) })

@@ -10,7 +10,7 @@ struct Planner {
 
     /// The share of the plans without chosen features that `BadDayPlanner` draws.
     private static let badDaysPerMille = 0
-    private static let stepCounts: ClosedRange<Int> = 400...1_600
+    private static let stepCounts: ClosedRange<Int> = 300...1_300
     /// With chosen features all casts are alike, and fewer steps suffice.
     private static let chosenStepCounts: ClosedRange<Int> = 100...400
     private static let castStepCounts: ClosedRange<UInt64> = 20...200
@@ -44,10 +44,13 @@ struct Planner {
         if chosen == nil, random.chance(perMille: 500) { troubles.remove(.lastingFaults) }
         // These faults cost little time.
         if chosen == nil, random.chance(perMille: 250) { troubles.insert(.proposalFaults) }
+        // Only without faults can the auditor tell that something is late.
+        let isCalm = chosen == nil && random.chance(perMille: 120)
+        if isCalm { troubles = [] }
         let needsArchive = chosen?.contains(.promotions) == true
         let hasGroups = shards ?? (chosen?.contains(.splits) == true || !needsArchive && random.chance(perMille: 500))
         if hasGroups {
-            if chosen == nil, random.chance(perMille: 300) { troubles.insert(.splits) }
+            if chosen == nil, !isCalm, random.chance(perMille: 300) { troubles.insert(.splits) }
             plan.shardCount = random.pick(troubles.contains(.splits) ? [1, 1, 2] : [2, 2, 3]) ?? 1
             troubles.remove(.promotions)
         } else {
@@ -68,6 +71,7 @@ struct Planner {
         where chosen == nil && features.contains(feature) && random.chance(perMille: 350) {
             features.formUnion(feature.companions)
         }
+        if chosen == nil { features.insert(.options) }
         castCount += 1
         return StepSource(
             features, for: Cast(number: castCount), count: Int(random.drawLogarithmic(Self.castStepCounts)), in: plan,

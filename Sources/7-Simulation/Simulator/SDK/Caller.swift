@@ -79,11 +79,13 @@ final class Caller {
             return .failure(GRPCStatus(.unavailable, "no node has an address"))
         }
         link.openCallCount += 1
+        let record = outside.auditor.traffic.begin(path, request, at: outside.now)
         let result: Result<[UInt8], GRPCStatus> = await completed { resume in
             let call = link.channel.unary(path, request, metadata: Metadata(), timeout: timeout, completion: resume)
             if let lifetime { _ = environment.clock.schedule(after: lifetime, call.cancel) }
         }
         link.openCallCount -= 1
+        record.end(result, at: outside.now)
         outside.didAnswer(path, from: link.address, result)
         if case .failure(let status) = result, [.unavailable, .deadlineExceeded].contains(status.code), link === current
         {

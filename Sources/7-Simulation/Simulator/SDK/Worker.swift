@@ -19,6 +19,7 @@ final class Worker {
         /// The open polls for each of its queues.
         var pollCount: Int
         var handlesOperations: Bool
+        var runsSamples = false
         /// Empty if it has no version.
         var build = ""
 
@@ -45,6 +46,8 @@ final class Worker {
     private var cancelsPollsUntil: Nanoseconds = 0
     let settings: Settings
 
+    /// `core_used_flags` with the flag 1.
+    private static let sdkMetadata: [UInt8] = [0x0A, 1, 1]
     private static let pollSeconds: UInt64 = 10
     private static let queue = Temporal.TaskQueue(name: WorkflowCode.queue, kind: .normal)
 
@@ -78,6 +81,15 @@ final class Worker {
                     deploymentOptions: settings.deploymentOptions)
             ) {
                 [self] in await execute($0, of: $1)
+            }
+            if settings.runsSamples, settings.build.isEmpty {
+                let queue = Temporal.TaskQueue(name: RandomOptions.queue)
+                poll(
+                    Temporal.PollActivityTaskQueueRequest(
+                        namespace: defaultNamespace, taskQueue: queue, identity: identity)
+                ) {
+                    [self] in await execute($0, of: $1)
+                }
             }
             guard settings.handlesOperations else { return }
             poll(
@@ -151,12 +163,13 @@ final class Worker {
         guard !task.taskToken.isEmpty, let execution = task.workflowExecution else { return }
         guard var code = await replay(task, of: execution) else { return await fail(task) }
         if era == outside.era { outside.hear(of: execution.runID, of: execution.workflowID) }
-        let seen = Temporal.payloads(text: ([execution.runID] + code.signals).joined(separator: " "))
         guard task.query.isEmpty else {
             if mishap != nil, await work() == nil { return }
+            let result = code.answer(task.query, in: execution.runID)
             await caller.send(
                 Temporal.RespondQueryTaskCompletedRequest(
-                    taskToken: task.taskToken, completedType: .answered, queryResult: seen, namespace: defaultNamespace)
+                    taskToken: task.taskToken, completedType: result.resultType, queryResult: result.answer,
+                    errorMessage: result.errorMessage, namespace: defaultNamespace)
             )
             return
         }
@@ -164,7 +177,8 @@ final class Worker {
         cache[execution.runID] = nil
         let (replayed, failureCount) = (code, self.failureCount)
         guard let (fails, answerCount) = await work() else { return }
-        if fails { return await fail(task) }
+        if code.stumbles, random.chance(perMille: 500) { return }
+        if fails || code.stumbles { return await fail(task) }
         let (tag, digest) = (outside.nextTag(), code.digest)
         let messages = code.accept(task.messages)
         let commands = code.commands(
@@ -172,15 +186,15 @@ final class Worker {
         let isPinned = !settings.build.isEmpty && ["a", "c", "e"].contains(execution.workflowID.first)
         outside.auditor.note(
             Decision(digest: digest, commands: commands, build: settings.build, pins: isPinned), tag: tag)
-        let answers: [WorkflowCode.Command] = messages.map {
+        let answers: [WorkflowCode.Command] = messages.filter { !$0.id.hasSuffix("Rejection") }.map {
             .protocolMessageCommandAttributes(.init(messageID: $0.id))
         }
         let request = Temporal.RespondWorkflowTaskCompletedRequest(
-            taskToken: task.taskToken, commands: (answers + commands).map { .init(attributes: $0) }, identity: tag,
+            taskToken: task.taskToken, commands: (answers + commands).map { .init($0, summary: tag) }, identity: tag,
             stickyAttributes: .init(workerTaskQueue: stickyQueue, scheduleToStartTimeout: .init(seconds: 2)),
             returnNewWorkflowTask: random.chance(perMille: 700),
-            queryResults: task.queries.mapValues { _ in .init(resultType: .answered, answer: seen) },
-            namespace: defaultNamespace, messages: messages,
+            queryResults: task.queries.mapValues { code.answer($0, in: execution.runID) },
+            namespace: defaultNamespace, messages: messages, sdkMetadata: Self.sdkMetadata,
             versioningBehavior: settings.build.isEmpty ? .unspecified : isPinned ? .pinned : .autoUpgrade,
             deploymentOptions: settings.deploymentOptions)
         let call = outside.auditor.call(.decision, tag, on: execution.workflowID)
@@ -221,7 +235,8 @@ final class Worker {
         guard task.query.isEmpty else { return }
         await caller.send(
             Temporal.RespondWorkflowTaskFailedRequest(
-                taskToken: task.taskToken, cause: .workflowWorkerUnhandledFailure, identity: identity,
+                taskToken: task.taskToken, cause: .workflowWorkerUnhandledFailure,
+                failure: Temporal.Failure(message: "of \(identity)").encoded(), identity: identity,
                 namespace: defaultNamespace))
     }
 
@@ -268,6 +283,7 @@ final class Worker {
             outside.auditor.note(Attempt(task))
             outside.attempts[execution.workflowID] = (task.activityID, execution.runID)
         }
+        if type == Predictions.samplePrefix { return await SampleAttempt(task, caller, seed: random.next()).execute() }
         let isShaky = type == "shaky" && task.attempt < 3
         guard var (fails, answerCount) = await work() else { return }
         for _ in 0..<(type == "slow" ? 3 : isShaky ? 1 : 0) where !fails {

@@ -19,7 +19,7 @@ final class Workers {
     func begin(for plan: Plan) {
         var settings = Worker.Settings(
             workMillisecondsMax: random.pick([5, 30, 200]) ?? 1, pollCount: random.draw(1...2),
-            handlesOperations: plan.usesNexus)
+            handlesOperations: plan.usesNexus, runsSamples: plan.has("sample"))
         for (place, build) in (plan.has("deploy") ? [""] + Self.builds : ["", ""]).enumerated() {
             settings.build = build
             start(on: "w\(place + 1)", settings)

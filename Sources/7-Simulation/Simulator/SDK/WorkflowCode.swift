@@ -8,6 +8,7 @@ struct WorkflowCode {
     typealias Command = Temporal.Command.Attributes
 
     static let queue = "work"
+    static let unknownQuery = "no such query"
     static let taskTimeout = Temporal.Duration(seconds: 3)
 
     private(set) var eventCount: Int64 = 0
@@ -23,6 +24,10 @@ struct WorkflowCode {
     private var ending: String?
     private var openSteps: [Temporal.HistoryEvent] = []
     private var withdrawn: Set<Int64> = []
+    private var hasStumbled = false
+
+    /// The worker fails or drops this task on purpose.
+    var stumbles: Bool { !hasStumbled && orders.contains(["sample", "stumble"]) }
 
     private static let endings = ["finish", "complete", "fail", "continue", "cancel"]
 
@@ -71,6 +76,7 @@ struct WorkflowCode {
         case .workflowExecutionCancelRequestedEventAttributes: take([["withdraw"], ["cancel"]])
         case .activityTaskCancelRequestedEventAttributes(let request): withdrawn.insert(request.scheduledEventID)
         case .workflowTaskCompletedEventAttributes: orders = []
+        case .workflowTaskFailedEventAttributes, .workflowTaskTimedOutEventAttributes: hasStumbled = true
         default: break
         }
     }
@@ -85,7 +91,7 @@ struct WorkflowCode {
         }
     }
 
-    /// Accepts each update, completes all but the new ones that linger, and returns those answers.
+    /// Accepts or rejects each update, completes all but the new ones that linger, and returns those answers.
     mutating func accept(_ messages: [Temporal.Message]) -> [Temporal.Message] {
         var updates = admitted
         for message in messages
@@ -94,21 +100,50 @@ struct WorkflowCode {
             let eventID: Int64 = if case .eventID(let id) = message.sequencingID { id } else { 0 }
             updates.append((request, eventID))
         }
-        return lingering.map(Self.completion)
+        return lingering.map { Self.completion(of: .init(meta: .init(updateID: $0))) }
             + updates.flatMap { request, eventID -> [Temporal.Message] in
                 take(Self.orders(in: request))
                 let id = request.meta?.updateID ?? ""
+                if Self.orders(in: request) == [["sample", "rejected"]],
+                    case .failure(let failure) = Self.outcome(of: request).value
+                {
+                    let rejection = Temporal.Rejection(rejectedRequestMessageID: "\(id)/request", failure: failure)
+                    return [Self.message("Rejection", rejection.encoded(), of: id)]
+                }
                 let acceptance = Temporal.Acceptance(
                     acceptedRequestMessageID: "\(id)/request", acceptedRequestSequencingEventID: eventID,
                     acceptedRequest: request.encoded())
                 let lingers = Self.orders(in: request).contains(["linger"])
                 return [Self.message("Acceptance", acceptance.encoded(), of: id)]
-                    + (lingers ? [] : [Self.completion(of: id)])
+                    + (lingers ? [] : [Self.completion(of: request)])
             }
     }
 
-    private static func completion(of updateID: String) -> Temporal.Message {
-        let outcome = Temporal.Outcome(value: .success(Temporal.payloads(text: updateID)))
+    /// A failure repeats the request, so that its client sees what the worker has got.
+    static func outcome(of update: Temporal.Request) -> Temporal.Outcome {
+        let id = update.meta?.updateID ?? ""
+        guard ["rejected", "failed"].contains(orders(in: update).first?.last) else {
+            return .init(value: .success(Temporal.payloads(text: id)))
+        }
+        let failure = Temporal.Failure(
+            message: id, source: update.meta?.identity ?? "",
+            failureInfo: .applicationFailureInfo(.init(details: echo(of: update.input))))
+        return .init(value: .failure(failure.encoded()))
+    }
+
+    static func echo(of bytes: [UInt8]) -> [UInt8] { Temporal.Payloads(payloads: [.init(data: bytes)]).encoded() }
+
+    func answer(_ query: [UInt8], in runID: String) -> Temporal.WorkflowQueryResult {
+        switch (try? Temporal.WorkflowQuery(decoding: query))?.queryType {
+        case "echo": .init(resultType: .answered, answer: Self.echo(of: query))
+        case "unknown": .init(resultType: .failed, errorMessage: Array(Self.unknownQuery.utf8))
+        default:
+            .init(resultType: .answered, answer: Temporal.payloads(text: ([runID] + signals).joined(separator: " ")))
+        }
+    }
+
+    private static func completion(of update: Temporal.Request) -> Temporal.Message {
+        let (updateID, outcome) = (update.meta?.updateID ?? "", outcome(of: update))
         let response = Temporal.Response(meta: .init(updateID: updateID), outcome: outcome.encoded())
         return message("Response", response.encoded(), of: updateID)
     }
@@ -144,7 +179,8 @@ struct WorkflowCode {
                     .init(workflowTaskTimeout: Self.taskTimeout, retryPolicy: start.retryPolicy)))
         default: break
         }
-        return commands
+        guard workflowID.hasPrefix(Predictions.samplePrefix) else { return commands }
+        return commands.map(SampleCode(start, salt: tag()).completing)
     }
 
     private var withdrawals: [Command] {
@@ -167,6 +203,7 @@ struct WorkflowCode {
         if ["child", "tell", "askToCancel"].contains(order[0]), other == workflowID { return [] }
         switch order[0] {
         case "step", "outage": return [Self.activity(other, id: tag())]
+        case "sample": return SampleCode(start, salt: tag()).commands(for: other, tag)
         case "steps": return (0..<3).map { _ in Self.activity("slow", id: tag()) }
         case "timer":
             let time = Temporal.Duration(milliseconds: Int64(other) ?? 1)
@@ -225,7 +262,7 @@ struct WorkflowCode {
         return .scheduleActivityTaskCommandAttributes(
             .init(
                 activityID: id, activityType: .init(name: type), taskQueue: .init(name: queue),
-                startToCloseTimeout: .init(seconds: 4), retryPolicy: policy,
+                input: Temporal.payloads(text: id), startToCloseTimeout: .init(seconds: 4), retryPolicy: policy,
                 requestEagerExecution: id.utf8.last.map { $0 % 3 == 0 } ?? false))
     }
 }

@@ -102,8 +102,8 @@ final class App {
                 request.nextPageToken = page.nextPageToken
                 guard page.nextPageToken.isEmpty else { continue }
                 guard let stored = await history(of: run), rules.hasNoRewind(since: pageEra) else { return false }
-                rules.compare(read, with: stored, of: run.workflowID)
                 rules.check(stored, of: run)
+                rules.compare(read, with: stored, of: run.workflowID)
                 return true
             }
         }

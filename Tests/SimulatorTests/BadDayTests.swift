@@ -1,0 +1,72 @@
+import XCTest
+
+@testable import RaftoralSimulator
+
+/// Short plans for what seeds have found in clusters that half work.
+final class BadDayTests: XCTestCase {
+    private func check(nodes: Int, shards: Int = 1, archive: Bool = false, _ steps: [String], line: UInt = #line) throws
+    {
+        let numbered = steps.enumerated().map { "\n\($0 + 1) \($1)" }.joined()
+        var options = SimulationOptions(seed: 2)
+        options.plan = try Plan("nodes \(nodes) shards \(shards) archive \(archive)" + numbered)
+        XCTAssertNil(simulate(options).violation, line: line)
+    }
+
+    func testAStreamReaderNoticesARewind() throws {
+        try check(
+            nodes: 1, archive: true,
+            ["0 function commented stream 20000", "0 function commented retried 4000", "1000 loseSite 3000 2000"])
+    }
+
+    func testALostResultOfASingleAttemptDoesNotTimeOut() throws {
+        try check(nodes: 1, archive: true, ["0 function plain payment 2500", "2000 loseSite 1000 15000"])
+    }
+
+    func testARestoredParentAdoptsItsChild() throws {
+        try check(
+            nodes: 1, shards: 3,
+            Array(repeating: "0 function commented sleep 3000 child 300", count: 4) + ["100 restoreGroup 2 4000"])
+    }
+
+    func testAHungDiskEndsNoLease() throws {
+        try check(nodes: 3, ["0 function plain payment 15000", "1000 hangDisks used"])
+    }
+
+    func testASwitchWithASlowBucketEndsNoLease() throws {
+        try check(
+            nodes: 1, archive: true,
+            (1...6).map { "\($0 * 100) function plain payment 25000" } + ["3000 switchSites 1000"])
+    }
+
+    func testSlowDisksElectALeader() throws {
+        try check(nodes: 3, ["0 slowDisks all 1500 killingLeader"])
+    }
+
+    func testShortPollsGetTasksFromSlowDisks() throws {
+        try check(nodes: 1, ["0 slowDisks all 5000 plain"])
+    }
+
+    func testAMajorityOfHungDisksIsReportedAsDown() throws {
+        try check(nodes: 3, ["0 hangDisks followers"])
+    }
+
+    func testTheTimeCatchesUpWithCorrectedClocks() throws {
+        try check(nodes: 3, ["0 bootClocks all stale inOutage"])
+    }
+
+    func testAClockThatIsAheadPrunesNothing() throws {
+        try check(nodes: 1, archive: true, ["0 function plain empty 300", "1000 bootClocks all ahead alone"])
+    }
+
+    func testAnOrderlyStopFailsNoLongPoll() throws {
+        try check(nodes: 1, ["0 function plain sleep 4000", "2000 stopInOrder all"])
+    }
+
+    func testALateResultAnswersItsPause() throws {
+        try check(nodes: 1, ["0 function plain pausing 4000", "1000 cutOffApp 13000"])
+    }
+
+    func testAnOlderWorkerGetsNoTaskOfFormat2() throws {
+        try check(nodes: 1, ["0 olderWorker"] + Array(repeating: "0 function plain empty 300 empty 300", count: 3))
+    }
+}

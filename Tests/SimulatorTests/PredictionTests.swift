@@ -7,17 +7,21 @@ import XCTest
 @testable import RaftoralAuditor
 @testable import RaftoralSimulator
 
-/// Each test records a plan that passes. Then it changes the records as a wrong server would have, and the auditor must object.
+/// The tests change the records of a plan that passes, as a wrong server would have, and the auditor must object.
 final class PredictionTests: XCTestCase {
     private var recorded = Auditor()
     private var runs: [Run] = []
 
-    private func record(_ count: Int, _ kind: SampleKind) throws {
+    private func examination(_ count: Int, _ kind: SampleKind) throws -> Examination {
         let steps = (1...count).map { "\($0) \(50 * $0) sample \(kind)" }
         var options = SimulationOptions(seed: 1)
         let plan = try Plan("nodes 1 shards 1 archive false\n" + steps.joined(separator: "\n"))
         options.plan = plan
-        let examination = Examination(plan, options)
+        return Examination(plan, options)
+    }
+
+    private func record(_ count: Int, _ kind: SampleKind) throws {
+        let examination = try examination(count, kind)
         XCTAssertNil(examination.run().violation)
         recorded = examination.outside.auditor
         var histories: [String: Run] = [:]
@@ -138,6 +142,35 @@ final class PredictionTests: XCTestCase {
         try record(5, .rewind)
         assertBreaks(.resetsFollowOptions, Temporal.ResetWorkflowExecutionRequest.self) { reset, _ in
             reset.resetReapplyType = .none
+        }
+    }
+
+    func testClientsNoticeWrongResponses() throws {
+        func assertBreaks<Request: MethodRequest>(
+            _ rule: Rule, _ kind: SampleKind, _: Request.Type, line: UInt = #line,
+            _ change: @escaping (inout Request.Answer) -> Void
+        ) throws {
+            let examination = try examination(4, kind)
+            examination.outside.auditor.traffic.distortion = { path, bytes in
+                guard path == Request.methodPath, var response = try? Request.Answer(decoding: bytes) else {
+                    return bytes
+                }
+                change(&response)
+                return response.encoded()
+            }
+            XCTAssertEqual(examination.run().violation?.invariant, rule.description, line: line)
+        }
+        try assertBreaks(.idsFollowPolicy, .reuse, Temporal.StartWorkflowExecutionRequest.self) { $0.started.toggle() }
+        try assertBreaks(.listsFollowFilter, .reuse, Temporal.ListWorkflowExecutionsRequest.self) {
+            $0.nextPageToken = []
+        }
+        try assertBreaks(.listsFollowFilter, .calendar, Temporal.CountWorkflowExecutionsRequest.self) { $0.count += 1 }
+        try assertBreaks(.responsesFollowState, .dialogue, Temporal.QueryWorkflowRequest.self) { $0.queryResult = [] }
+        try assertBreaks(.responsesFollowState, .dialogue, Temporal.PollWorkflowExecutionUpdateRequest.self) {
+            $0.outcome = []
+        }
+        try assertBreaks(.readsAreExact, .chain, Temporal.GetWorkflowExecutionHistoryReverseRequest.self) {
+            $0.history += $0.history
         }
     }
 

@@ -33,7 +33,19 @@ struct TaskPredictions {
         let polls = all.traffic.all(Temporal.PollWorkflowTaskQueueRequest.self)
         let idle = IdlePolls(polls.map { ($0.request.taskQueue, $0.record) }, all.auditor.calm)
         for poll in polls { check(poll, idle) }
-        if let calm = all.auditor.calm { checkWaitingClients(calm) }
+        guard let calm = all.auditor.calm else { return }
+        checkWaitingClients(calm)
+        let queues = Set(
+            all.completions.values.compactMap(\.request.stickyAttributes?.workerTaskQueue).flatMap {
+                [$0.name, $0.normalName]
+            })
+        for query in all.traffic.all(Temporal.QueryWorkflowRequest.self) {
+            let (id, call) = (query.request.execution?.workflowID ?? "", query.record)
+            guard id.hasPrefix(Predictions.samplePrefix), call.answeredAt - call.sentAt > 3 * calm.slack,
+                queues.allSatisfy({ idle.overlap(5 * calm.slackMilliseconds / 2, before: call.answeredAt, on: $0) })
+            else { continue }
+            all.auditor.report(.nothingIsLate, of: id, "a query of \(id) has waited while all workers were idle")
+        }
     }
 
     private func checkTimers(of run: Run) {
@@ -59,8 +71,19 @@ struct TaskPredictions {
             }
             switch event.attributes {
             case .workflowTaskScheduledEventAttributes(let task):
+                // Queries and rejected updates may change the queue without an event. Samples with activities get none.
+                let isSticky = isIdle && run.steps.contains { $0.activity != nil }
                 (isIdle, unseen) = (false, nil)
                 expect.equal("timeout", task.startToCloseTimeout, run.start.workflowTaskTimeout)
+                guard run.isSample, all.auditor.calm != nil, let before = run[event.eventID - 1], !run.isCopied(before)
+                else { continue }
+                if isSticky, let sticky = all.completion(upTo: event.eventID, in: run)?.request.stickyAttributes {
+                    expect.equal("attempt", task.attempt, 1)
+                    expect.equal("queue", task.taskQueue?.name, sticky.workerTaskQueue?.name)
+                } else if [.workflowTaskFailed, .workflowTaskTimedOut].contains(before.eventType) {
+                    expect.equal("queue", task.taskQueue, run.start.taskQueue)
+                    expect.that(!stumbles || task.attempt > 1, else: "does not count the failed attempt")
+                }
             case .workflowTaskCompletedEventAttributes: isIdle = !run.effects.contains { $0.kind == .pause }
             case .workflowTaskTimedOutEventAttributes(let task):
                 let due = run.start.workflowTaskTimeout.deadline(from: run[task.startedEventID]?.time ?? 0)
@@ -74,7 +97,7 @@ struct TaskPredictions {
             case .workflowTaskFailedEventAttributes(let task) where run.isSample:
                 if task.cause == .workflowWorkerUnhandledFailure {
                     expect.equal("failure", task.failure, Temporal.Failure(message: "of \(task.identity)").encoded())
-                } else if all.auditor.calm != nil {
+                } else if all.auditor.calm != nil, !stumbles {
                     expect.that(
                         [.unhandledCommand, .forceCloseCommand].contains(task.cause),
                         else: "fails a task for \(task.cause)")

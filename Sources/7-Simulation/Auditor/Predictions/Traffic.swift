@@ -36,6 +36,8 @@ package final class Traffic {
 
     private(set) var records: [String: [Record]] = [:]
     private(set) var hasGoneBack = false
+    /// Tests of the rules change responses with it before their callers see them.
+    package var distortion: (_ path: String, _ response: [UInt8]) -> [UInt8] = { $1 }
 
     package func begin(_ path: String, _ request: [UInt8], at time: Nanoseconds) -> Record {
         let record = Record(request, sentAt: time)

@@ -80,11 +80,12 @@ final class Caller {
         }
         link.openCallCount += 1
         let record = outside.auditor.traffic.begin(path, request, at: outside.now)
-        let result: Result<[UInt8], GRPCStatus> = await completed { resume in
+        var result: Result<[UInt8], GRPCStatus> = await completed { resume in
             let call = link.channel.unary(path, request, metadata: Metadata(), timeout: timeout, completion: resume)
             if let lifetime { _ = environment.clock.schedule(after: lifetime, call.cancel) }
         }
         link.openCallCount -= 1
+        result = result.map { outside.auditor.traffic.distortion(path, $0) }
         record.end(result, at: outside.now)
         outside.didAnswer(path, from: link.address, result)
         if case .failure(let status) = result, [.unavailable, .deadlineExceeded].contains(status.code), link === current

@@ -86,10 +86,10 @@ extension SampleClient {
         try await send(request, note(.termination, request.reason))
     }
 
-    /// The first task fails, times out, or goes to the client that starts the run.
+    /// The first task fails, times out, or goes to the client that starts the run, which responds with wrong commands.
     fileprivate func runTasks() async throws {
-        guard draw.chance(30) else { return try await read(try await begin(start("complete,sample stumble"))) }
-        var start = start("complete")
+        guard draw.chance(60) else { return try await read(try await begin(start("complete,sample stumble"))) }
+        var start = start("complete,sample stumble")
         start.requestEagerExecution = true
         start.priority = []
         let task = try await send(start, note(.start, start.requestID)).eagerWorkflowTask
@@ -98,10 +98,37 @@ extension SampleClient {
                 "number of events", Temporal.events(of: task?.history ?? []).count, 3)
         }
         guard let task else { return }
-        let end = Temporal.Command(attributes: .completeWorkflowExecutionCommandAttributes(.init()))
-        _ = try await attempt(
-            Temporal.RespondWorkflowTaskCompletedRequest(
-                taskToken: task.taskToken, commands: [end], namespace: defaultNamespace))
+        var request = Temporal.RespondWorkflowTaskCompletedRequest(
+            taskToken: task.taskToken, namespace: defaultNamespace)
+        let expect = expect(.responsesFollowState, "the completion of the eager task")
+        if draw.chance(50) {
+            // An SDK extends its task in this way during a local activity.
+            request.returnNewWorkflowTask = true
+            request.forceCreateNewWorkflowTask = true
+            let next = try await attempt(request).get().workflowTask
+            if isCalm { expect.equal("next task", next?.startedEventID, task.startedEventID + 3) }
+            guard let next else { return }
+            request = .init(taskToken: next.taskToken, namespace: defaultNamespace)
+        }
+        let (mistake, commands) = draw.one(of: wrongCommands())
+        request.commands = commands.map { .init(attributes: $0) }
+        if case .success = try await attempt(request) { expect.that(false, else: "is accepted with \(mistake)") }
+    }
+
+    private func wrongCommands() -> [(String, [WorkflowCode.Command])] {
+        let timer = WorkflowCode.Command.startTimerCommandAttributes(
+            .init(timerID: "t", startToFireTimeout: .init(seconds: 1)))
+        let activity = WorkflowCode.Command.scheduleActivityTaskCommandAttributes(draw.activity(id: tag()))
+        return [
+            ("two timers of one id", [timer, timer]), ("two activities of one id", [activity, activity]),
+            (
+                "an activity without timeouts",
+                [.scheduleActivityTaskCommandAttributes(.init(activityID: "a", activityType: .init(name: "plain")))]
+            ),
+            ("an unknown timer", [.cancelTimerCommandAttributes(.init(timerID: "t"))]),
+            ("an unknown activity", [.requestCancelActivityTaskCommandAttributes(.init(scheduledEventID: 2))]),
+            ("a child without a type", [.startChildWorkflowExecutionCommandAttributes(.init(workflowID: tag()))]),
+        ]
     }
 
     fileprivate func reuseID() async throws {

@@ -91,7 +91,8 @@ extension SampleClient {
         guard draw.chance(60) else { return try await read(try await begin(start("complete,sample stumble"))) }
         var start = start("complete,sample stumble")
         start.requestEagerExecution = true
-        start.priority = []
+        // No task is eager while a more urgent one waits.
+        start.priority = Temporal.Priority(priorityKey: 1).encoded()
         let task = try await send(start, note(.start, start.requestID)).eagerWorkflowTask
         if isCalm {
             expect(.responsesFollowState, "the eager start").equal(

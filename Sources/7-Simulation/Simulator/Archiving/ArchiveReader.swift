@@ -69,13 +69,36 @@ struct ArchiveReader {
     /// Returns why `archive extract` does not reach this time.
     func problem(restoringTo milliseconds: Int64, _ limits: Limits) -> String? {
         problem {
-            let network = SimulatedNetwork(world: world)
-            let environment = loop.environment(network: network.interface(of: loop), disk: FaultDisk(), randomSeed: 1)
-            let outcome = try await Extraction.run(
-                chain: chain, target: .end, out: "/extract.sqlite", machines: Node.machines(limits: limits),
-                environment: environment, limits: limits)
-            return outcome.point.milliseconds < milliseconds ? "an extract ends at \(outcome.point)" : nil
+            let point = try await extract(.end, limits)
+            return point.milliseconds < milliseconds ? "an extract ends at \(point)" : nil
         }
+    }
+
+    /// An extract at the time of an entry has that entry and nothing later. One millisecond before, it lacks the entry.
+    func problem(restoringToTimeOf index: LogIndex, _ limits: Limits) -> String? {
+        problem {
+            let entry = try await extract(.index(index), limits)
+            // The first entries of a cluster have no time.
+            guard entry.milliseconds > 0 else { return nil }
+            let (at, before) = (ReplayTarget.time(entry.milliseconds), ReplayTarget.time(entry.milliseconds - 1))
+            let point = try await extract(at, limits)
+            if point.index < index || point.milliseconds != entry.milliseconds {
+                return "an extract at \(at) ends at \(point)"
+            }
+            // The archive may begin with the entry.
+            guard let earlier = try? await extract(before, limits) else { return nil }
+            return earlier.index < index && earlier.milliseconds < entry.milliseconds
+                ? nil : "an extract at \(before) ends at \(earlier)"
+        }
+    }
+
+    private func extract(_ target: ReplayTarget, _ limits: Limits) async throws -> ArchivePoint {
+        let network = SimulatedNetwork(world: world)
+        let environment = loop.environment(network: network.interface(of: loop), disk: FaultDisk(), randomSeed: 1)
+        return try await Extraction.run(
+            chain: chain, target: target, out: "/extract.sqlite", machines: Node.machines(limits: limits),
+            environment: environment, limits: limits
+        ).point
     }
 
     /// Returns the first problem that `archive verify` reports.

@@ -167,10 +167,14 @@ final class SimulatedArchive {
             extractCount += 1
             let limits = simulation.limits(of: random.draw(0...9))
             let (reader, distortion) = (ArchiveReader(self, clusterID, group), simulation.options.storeDistortion)
-            let problem =
+            var problem =
                 simulation.options.hasGroups
                 ? reader.differenceOfGroup(from: state, limits)
                 : reader.difference(from: state, limits, distortion: distortion)
+            // This takes three more extracts, and a gap may hide where a time ends.
+            if problem == nil, extractCount == 1, !simulation.options.hasGroups, chain(of: clusterID).gapCount == 0 {
+                problem = ArchiveReader(self, clusterID).problem(restoringToTimeOf: state.index, limits)
+            }
             guard let problem else { continue }
             checker.fail(
                 ArchiveReader.rule, "index \(state.index) in group \(group) of cluster \(clusterID): \(problem)")

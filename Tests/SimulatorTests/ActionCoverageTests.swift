@@ -14,7 +14,7 @@ final class ActionCoverageTests: XCTestCase {
         ),
         (
             "MarkRuns ImportSchedule ImportVersionQueue",
-            "Only a move calls these. The scenarios move and overlap check the first two."
+            "Only a move calls these. The scenario move and the exercise overlap check the first two."
         ),
         ("DecideLostAttempt", "Its action needs a restore, as in the plan `doubts` of `CommandCoverageTests`."),
         ("RecordWorkerHeartbeat", "It changes only a list in the leader's memory."),

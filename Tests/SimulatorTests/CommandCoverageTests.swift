@@ -39,6 +39,11 @@ final class CommandCoverageTests: XCTestCase {
                 XCTAssertGreaterThan(statistics.calmScenarios, 0, "\(kind)")
             }
         }
+        var exercises = SimulationOptions(seed: 1)
+        let kinds = ExerciseKind.allCases + [.overlap, .overlap, .standalone, .standalone, .operations, .operations]
+        exercises.plan = try Plan(
+            "nodes 1 shards 1 archive false\n" + kinds.enumerated().map { "\($0 + 1) 0 exercise \($1)\n" }.joined())
+        _ = run(exercises, "exercises")
         var failover = SimulationOptions(seed: 1)
         failover.onlyFailover = .liftedBound
         _ = run(failover, "failover")

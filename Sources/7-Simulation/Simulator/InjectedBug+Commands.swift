@@ -1,31 +1,31 @@
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
-// Bugs by which the engine overlooks a part of a command. Each scripted scenario has to catch one by its own rule.
+// Bugs by which the engine overlooks a part of a command. An exercise or a script has to catch each by its own rule.
 extension InjectedBug {
     static let ofCommands: [InjectedBug] = [
-        commandBug("a reset ends the pause of an activity", .controls, ControlScenario.rule) {
+        commandBug("a reset ends the pause of an activity", .controls) {
             guard case .resetActivity(var reset) = $0 else { return $0 }
             reset.request.keepPaused = false
             return .resetActivity(reset)
         },
-        commandBug("a deleted activity is only terminated", .standaloneEnds, StandaloneEndScenario.rule) {
+        commandBug("a deleted activity is only terminated", .standalone) {
             guard case .deleteStandaloneActivity(let deletion) = $0 else { return $0 }
             let request = deletion.request
             return .terminateStandaloneActivity(
                 .init(request: .init(activityID: request.activityID, runID: request.runID)))
         },
-        commandBug("a schedule forgets its time zone", .overlap, OverlapScenario.rule) {
+        commandBug("a schedule forgets its time zone", .calendar) {
             guard case .createSchedule(var creation) = $0 else { return $0 }
             creation.definition.spec.timezoneName = ""
             return .createSchedule(creation)
         },
-        commandBug("a batch job counts runs without acting on them", .jobs, JobScenario.rule) {
+        commandBug("a batch job counts runs without acting on them", .workflowJob) {
             guard case .batchStep(var step) = $0 else { return $0 }
             step.commands = []
             return .batchStep(step)
         },
-        commandBug("a stopped batch job counts as completed", .stoppedJob, StoppedJobScenario.rule) {
+        commandBug("a stopped batch job counts as completed", .stoppedJob) {
             guard case .endBatch(var end) = $0 else { return $0 }
             end.problem = ""
             return .endBatch(end)
@@ -51,6 +51,12 @@ extension InjectedBug {
             return .markRun(mark)
         },
     ]
+
+    private static func commandBug(
+        _ name: String, _ kind: ExerciseKind, _ distort: @escaping @Sendable (ExecutionCommand) -> ExecutionCommand
+    ) -> InjectedBug {
+        exerciseBug(name, kind) { $0.distortion = distort }
+    }
 
     private static func commandBug(
         _ name: String, _ kind: ScenarioKind, _ rule: String,

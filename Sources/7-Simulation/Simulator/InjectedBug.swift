@@ -1,3 +1,4 @@
+import RaftoralAuditor
 import RaftoralBase
 @_spi(Injected) import RaftoralCluster
 import RaftoralNode
@@ -75,6 +76,19 @@ public struct InjectedBug: Sendable {
         }
     }
 
+    /// Shows in a plan of one step.
+    static func exerciseBug(
+        _ name: String, _ kind: ExerciseKind, _ inject: @escaping @Sendable (inout SimulationOptions) -> Void
+    ) -> InjectedBug {
+        var bug = bug(name, seeds: 30, [:]) {
+            $0.profile = .calm
+            $0.plan = try? Plan("nodes 1 shards 1 archive false\n1 0 exercise \(kind)")
+            inject(&$0)
+        }
+        bug.rule = kind.rule.description
+        return bug
+    }
+
     private static let partitions: [Fault.Kind: Int] = [
         .isolate: 4, .split: 3, .oneWay: 2, .partial: 3, .transferLeader: 3, .pause: 2,
     ]
@@ -139,17 +153,17 @@ public struct InjectedBug: Sendable {
         scenarioBug("signals keep a run from ending", .neverProtectsTasks, .signals),
         scenarioBug("a run forgets the signals of the run before it", .forgetsSignalsOfEarlierRuns, .signals),
         scenarioBug("an update breaks one task after the other", .keepsBreakingUpdates, .updates),
-        scenarioBug("a repeated start begins another activity", .forgetsActivityStarts, .activities),
+        exerciseBug("a repeated start begins another activity", .standalone) { $0.nodeBugs = .forgetsActivityStarts },
         scenarioBug("attempts of an operation differ in their request ids", .changesRequestIDs, .nexus),
         scenarioBug("callbacks are lost at continue-as-new", .forgetsCallbacks, .nexus),
         scenarioBug("queries wait until a run is idle", .queriesWaitForIdleness, .queries),
-        scenarioBug("a failed export counts as done", .ignoresFailedExports, .coldStorage),
+        exerciseBug("a failed export counts as done", .coldStorage) { $0.nodeBugs = .ignoresFailedExports },
         scenarioBug("polls of ended tasks are forgotten", .forgetsPolls, .polls),
         scenarioBug("sticky timeouts are ignored", .ignoresStickyTimeouts, .stickyQueue),
-        scenarioBug("pinned runs follow the current version", .forgetsPins, .versions),
-        scenarioBug("a quota refuses a repeated start", .checksQuotaFirst, .quotas),
-        scenarioBug("deleted runs count for a quota", .keepsDeletedBytes, .quotas),
-        scenarioBug("dead tasks stay in their queues", .keepsDeadTasks, .rate),
+        exerciseBug("pinned runs follow the current version", .routing) { $0.nodeBugs = .forgetsPins },
+        exerciseBug("a quota refuses a repeated start", .quotas) { $0.nodeBugs = .checksQuotaFirst },
+        exerciseBug("deleted runs count for a quota", .quotas) { $0.nodeBugs = .keepsDeletedBytes },
+        exerciseBug("dead tasks stay in their queues", .pace) { $0.nodeBugs = .keepsDeadTasks },
         // The disk.
         bug("the disk lies about what is durable", [.powerLoss: 2, .allLosePower: 3]) { $0.bugs = .lyingDisk },
     ]

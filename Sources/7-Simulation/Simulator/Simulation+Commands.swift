@@ -8,7 +8,7 @@ import RaftoralEngineMessages
 extension Simulation {
     /// Gives the node its time zones. If the options ask for it, the node also reports its commands, or gets an injected bug.
     func probe(_ node: Node) {
-        node.useZoneFiles(OverlapScenario.zoneFile)
+        node.useZoneFiles(CalendarExercise.zoneFile)
         if options.bugs.contains(.forgetsRestores) { node.workflows.engine.rewoundIndex = 0 }
         guard options.recordsCommands || options.distortion != nil else { return }
         node.install(

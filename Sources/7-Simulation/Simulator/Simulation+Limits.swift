@@ -36,7 +36,7 @@ extension Simulation {
         limits.workflow.historyByteCountPerRunMax = 64 << 10
         limits.workflow.stateByteCountMax = 8 << 20
         limits.workflow.endedByteCountMax = 4 << 20
-        limits.workflow.retentionMillisecondsMin = RetentionScenario.retentionMilliseconds
+        limits.workflow.retentionMillisecondsMin = RetentionExercise.retentionMillisecondsMin
         limits.node.resetPieceByteCount = 1 << 10
         if options.hasTightLimits {
             limits.workflow.executingRunCountMax = options.plan == nil ? 2 : 1

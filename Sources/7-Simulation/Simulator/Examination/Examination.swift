@@ -63,6 +63,7 @@ final class Examination {
     // MARK: - The phases
 
     private func begin() {
+        clients.examination = self
         cluster.begin()
         cluster.groups?.addSpares(plan.count(of: "split") * plan.nodeCount)
         // A new cluster has the rules of earlier releases until its leader has raised the protocol level.

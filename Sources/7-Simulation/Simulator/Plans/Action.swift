@@ -42,7 +42,7 @@ struct Action: Sendable {
 
     static let all: [Action] = [
         ofWorkflows, ofOperators, ofVerdicts, ofSchedules, ofActivities, ofAnswers, ofNexus, ofNamespaces,
-        ofDeployments,
+        ofDeployments, ofExercises,
         ofTransfers, ofSamples,
         ofVariables, ofFaults, ofClusters, ofBadDays,
     ].flatMap { $0 }

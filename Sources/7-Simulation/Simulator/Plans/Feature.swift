@@ -1,6 +1,6 @@
 /// A part of the product, or a kind of trouble. Each seed enables some, so that they meet in every combination ("swarm testing").
 package enum Feature: String, CaseIterable, Sendable {
-    case workflows, updates, queries, activities, timers, children, messages, attributes, options
+    case workflows, updates, queries, activities, timers, children, messages, attributes, options, exercises
     case continuations, retries, cron, cancellations, terminations, deletions
     case pauses, controls, resets, repairs, batches, schedules, limits, standalone, variables, swift
     case exports, moves, repetitions, slowUpdates, nexus, webhooks, namespaces, outages
@@ -26,7 +26,9 @@ package enum Feature: String, CaseIterable, Sendable {
     /// Whether its actions aim at one workflow.
     var isOfWorkflows: Bool {
         !isOfCluster
-            && ![.workflows, .options, .standalone, .variables, .limits, .batches, .repetitions, .namespaces].contains(
+            && ![
+                .workflows, .options, .exercises, .standalone, .variables, .limits, .batches, .repetitions, .namespaces,
+            ].contains(
                 self)
     }
 

@@ -9,6 +9,8 @@ import RaftoralTransport
 final class Clients {
     let outside: Outside
     let machine: ClientMachine
+    /// Exercises ask it how the cluster fares.
+    weak var examination: Examination?
     /// The operator runs one export or import at a time for each cast, and one import for all.
     var transferring: Set<Cast> = []
     var isImporting = false

@@ -169,19 +169,6 @@ final class ScenarioClient {
     /// The data with which a new namespace goes to any group, or to several.
     var placement: [String: String] { simulation.groups.map { [namespaceGroupKey: $0.anyPlacement()] } ?? [:] }
 
-    var maySpread: Bool { simulation.groups?.profile.spreadPerMille ?? 0 > 0 }
-
-    /// The range of the shard that has this workflow; nil while that shard is frozen.
-    func shard(of id: String, in namespace: String = defaultNamespace) -> HashRange? {
-        simulation.checker.groups.range(of: namespace, hash: StableHash.workflow(id, in: namespace))
-
-    }
-
-    /// Some rules of order and time hold only within a shard.
-    func isSpread(_ namespace: String = defaultNamespace) -> Bool {
-        simulation.checker.groups.spread.contains(namespace)
-    }
-
     func declareLimit(_ count: Int, of subject: LimitChecker.Subject) {
         simulation.checker.groups.limits.limits[subject] = count
     }
@@ -218,21 +205,6 @@ final class ScenarioClient {
         call(Path.startWorkflowExecution, request, Temporal.StartWorkflowExecutionResponse.self) { result in
             if case .success(let response) = result { completion(response.runID) }
         }
-    }
-
-    /// Starts the runs one after the other.
-    func start(_ requests: ArraySlice<Temporal.StartWorkflowExecutionRequest>, completion: @escaping () -> Void) {
-        guard let request = requests.first else { return completion() }
-        expect("liveness", "the start of \(request.workflowID)")
-        call(Path.startWorkflowExecution, request, Temporal.StartWorkflowExecutionResponse.self) { [unowned self] _ in
-            start(requests.dropFirst(), completion: completion)
-        }
-    }
-
-    func terminateAndFinish(_ ids: ArraySlice<String>) {
-        guard let id = ids.first else { return finish() }
-        expect("liveness", "the termination of \(id)")
-        terminate(id) { [unowned self] in terminateAndFinish(ids.dropFirst()) }
     }
 
     /// To the newest run of the scenario's workflow. The text is the signal's name and its request id.

@@ -120,37 +120,38 @@ public enum ScenarioKind: Sendable {
         }
     }
 
-    fileprivate func make(_ client: ScenarioClient) -> (any Scenario)? {
+    /// - Parameter exercise: returns one of these exercises.
+    fileprivate func make(_ client: ScenarioClient, exercise: ([ExerciseKind]) -> (any Scenario)?) -> (any Scenario)? {
         switch self {
         case .queries: QueryScenario(client)
         case .signals: SignalScenario(client)
         case .updates: UpdateScenario(client)
         case .pause, .children, .withStart, .cancellation, .cron, .stall, .registry, .urls, .attributes, .reset: nil
-        case .operation: OperationScenario(client)
+        case .operation: exercise([.operations])
         case .polls: PollScenario(client)
         case .stickyQueue: StickyScenario(client)
-        case .rate: RateScenario(client)
-        case .retention: RetentionScenario(client)
-        case .limits: LimitScenario(client)
-        case .versions: VersionScenario(client)
-        case .batch: BatchScenario(client)
-        case .activities: ActivityScenario(client)
+        case .rate: exercise([.pace])
+        case .retention: exercise([.retention])
+        case .limits: exercise([.runSlots, .activitySlots])
+        case .versions: exercise([.routing])
+        case .batch: exercise([.signalJob, .endingJob])
+        case .activities: exercise([.standalone])
         case .nexus: NexusScenario(client)
-        case .priorities: PriorityScenario(client)
-        case .schedule: ScheduleScenario(client)
-        case .coldStorage: Script(client, rule: ColdStorageScenario.rule, write: ColdStorageScenario.write)
-        case .controls: Script(client, rule: ControlScenario.rule, write: ControlScenario.write)
-        case .standaloneEnds: Script(client, rule: StandaloneEndScenario.rule, write: StandaloneEndScenario.write)
-        case .overlap: Script(client, rule: OverlapScenario.rule, write: OverlapScenario.write)
-        case .jobs: Script(client, rule: JobScenario.rule, write: JobScenario.write)
-        case .stoppedJob: Script(client, rule: StoppedJobScenario.rule, write: StoppedJobScenario.write)
+        case .priorities: exercise([.dispatch])
+        case .schedule: exercise([.cadence])
+        case .coldStorage: exercise([.coldStorage])
+        case .controls: exercise([.controls])
+        case .standaloneEnds: exercise([.standalone, .operations])
+        case .overlap: exercise([.overlap, .calendar])
+        case .jobs: exercise([.workflowJob, .workflowJob, .activityJob])
+        case .stoppedJob: exercise([.stoppedJob])
         case .completion: Script(client, rule: CompletionScenario.rule, write: CompletionScenario.write)
         case .move: Script(client, rule: MoveScenario.rule, write: MoveScenario.write)
         case .swiftRepair: Script(client, rule: SwiftRepairScenario.rule, write: SwiftRepairScenario.write)
         case .repair: Script(client, rule: RepairScenario.rule, write: RepairScenario.write)
         case .adoption: Script(client, rule: AdoptionScenario.rule, write: AdoptionScenario.write)
         case .drainage: Script(client, rule: DrainageScenario.rule, write: DrainageScenario.write)
-        case .quotas: Script(client, rule: QuotaScenario.rule, write: QuotaScenario.write)
+        case .quotas: exercise([.quotas])
         }
     }
 }
@@ -233,7 +234,8 @@ final class Scenarios {
         let client = ScenarioClient(
             name: "\(kind)-\(played.count + 1)", simulation, environment, log, random: SeededRandom(seed: random.next())
         ) { [unowned self] in playLater() }
-        guard let scenario = kind.make(client) else { return playLater() }
+        let scenario = kind.make(client) { random.pick($0).map { ExerciseScenario($0, client, loop, environment) } }
+        guard let scenario else { return playLater() }
         played.append(scenario)
         scenario.begin()
     }

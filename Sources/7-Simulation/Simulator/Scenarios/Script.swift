@@ -184,8 +184,7 @@ final class Script: Scenario {
 
     /// Starts a handler whose operations begin and never end. It accepts each request to cancel one.
     func serveOperations(
-        on queue: String, onCancel: @escaping (_ operation: String) -> Void = { _ in },
-        onStart: @escaping (_ callbackToken: String) -> Void = { _ in }
+        on queue: String, onStart: @escaping (_ callbackToken: String) -> Void = { _ in }
     ) {
         let request = Temporal.PollNexusTaskQueueRequest(namespace: "default", taskQueue: .init(name: queue))
         run { [client] in
@@ -195,9 +194,7 @@ final class Script: Scenario {
                 case .startOperation(let start):
                     onStart(start.callbackHeader[NexusEndpoints.callbackTokenHeader] ?? "")
                     response.variant = .startOperation(.init(variant: .asyncSuccess(.init(operationToken: queue))))
-                case .cancelOperation(let cancel):
-                    onCancel(cancel.operation)
-                    response.variant = .cancelOperation(.init())
+                case .cancelOperation: response.variant = .cancelOperation(.init())
                 case nil: return
                 }
                 client.send(
@@ -225,19 +222,6 @@ extension ScenarioClient {
         call(Request.methodPath, request, Request.Answer.self, over: connection, waitSeconds: 5) { [unowned self] in
             keepPolling(request, over: connection, onAnswer: onAnswer)
             if let answer = try? $0.get() { onAnswer(answer) }
-        }
-    }
-
-    /// Sends heartbeats until the attempt is over, and reports it as cancelled when an answer asks for that.
-    func heartbeatUntilCancelled(_ task: Temporal.PollActivityTaskQueueResponse) {
-        let request = Temporal.RecordActivityTaskHeartbeatRequest(
-            taskToken: task.taskToken, details: Temporal.payloads(text: task.activityID), namespace: "default")
-        send(request, tolerating: .notFound) { [unowned self] answer in
-            guard let answer else { return }
-            guard answer.cancelRequested else { return after(400) { [unowned self] in heartbeatUntilCancelled(task) } }
-            send(
-                Temporal.RespondActivityTaskCanceledRequest(taskToken: task.taskToken, namespace: "default"),
-                tolerating: .notFound)
         }
     }
 }

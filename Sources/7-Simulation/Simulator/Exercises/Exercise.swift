@@ -1,0 +1,219 @@
+import RaftoralAuditor
+import RaftoralBase
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+import RaftoralTransport
+
+/// A client that draws options and calls for one feature. Nobody else touches its objects, so the auditor's models predict each
+/// answer. Plans and the runs on rough machines play the same exercises.
+///
+/// A call is repeated until it has an answer, and a lost copy may act after later calls. A check must allow for that, or depend on
+/// `doubtCount`. A check of order or duration depends on `isCalm`.
+final class Exercise {
+    /// The run in which it takes part.
+    struct Host {
+        let loop: SimulatedLoop
+        let environment: Environment
+        let cluster: () -> Simulation
+        /// A restore or a promotion may have undone acknowledged calls.
+        var hasRewound: () -> Bool = { false }
+        /// Trouble that the cluster's own notion of calm leaves out.
+        var isTroubled: () -> Bool = { false }
+        let onWait: (_ goal: String) -> Void
+        let onFailure: (_ detail: String) -> Void
+    }
+
+    /// The exercise has ended, has failed, or can predict nothing more.
+    struct Over: Error {}
+
+    /// Also the name of its task queue and of its workflow type, and the beginning of its ids.
+    let name: String
+    let host: Host
+    var namespace = defaultNamespace
+    var random: SeededRandom
+    /// The authenticated caller of its calls.
+    var principal: String?
+    /// The client's writes whose outcome is unknown.
+    private(set) var doubtCount = 0
+    /// False once only the deletion of its namespace is left.
+    var hasWorkers = true
+    private var calmSince: Nanoseconds
+    private var isDisturbed = false
+    private var isOver = false
+    private var connections: [Int: NodeConnection] = [:]
+    private var workerCount = 0
+
+    /// A cluster that takes longer for a call is too slow for rules with a time.
+    private static let promptCallTime = Nanoseconds.milliseconds(500)
+
+    init(_ name: String, _ host: Host, seed: UInt64) {
+        self.name = name
+        self.host = host
+        random = SeededRandom(seed: seed)
+        calmSince = host.cluster().world.now
+    }
+
+    var cluster: Simulation { host.cluster() }
+    var now: Nanoseconds { cluster.world.now }
+    /// Nothing has gone wrong since the exercise began. Once false, it stays so.
+    var isCalm: Bool {
+        if host.isTroubled() || !cluster.isCalm(since: calmSince) { isDisturbed = true }
+        return !isDisturbed
+    }
+    /// Some rules of order hold only within a shard.
+    var isSpread: Bool { cluster.checker.groups.spread.contains(namespace) }
+
+    func pick<Value>(_ values: Value...) -> Value { values[random.draw(0...values.count - 1)] }
+
+    func close() {
+        isOver = true
+        for (_, connection) in connections.sorted(by: { $0.key < $1.key }) { connection.close() }
+    }
+
+    // MARK: - Checks
+
+    func require(_ condition: Bool, _ problem: @autoclosure () -> String) throws {
+        if !condition { try report(problem()) }
+    }
+
+    func report(_ problem: String?) throws {
+        guard let problem else { return }
+        try checkIsOn()
+        host.onFailure(problem)
+        isOver = true
+        throw Over()
+    }
+
+    func expect<Value: Equatable>(_ subject: String, _ found: Value, is predicted: Value) throws {
+        try require(found == predicted, "\(subject): found \(found), predicted \(predicted)")
+    }
+
+    /// The host reports a wait that outlasts the recovery from all faults.
+    func wait(for goal: @autoclosure () -> String, calmSeconds: UInt64 = 8, until isReached: () async throws -> Bool)
+        async throws
+    {
+        let begin = now
+        var pause: UInt64 = 40
+        while try await !isReached() {
+            try checkIsOn()
+            host.onWait(goal())
+            try require(
+                !isCalm || now < begin + .seconds(calmSeconds),
+                "it has waited \(calmSeconds) s in a calm cluster for \(goal())")
+            try await sleep(milliseconds: pause)
+            pause = min(2 * pause, now < begin + .seconds(20) ? 500 : 3_000)
+        }
+    }
+
+    func wait<Value: Equatable>(
+        for subject: String, toBe predicted: Value, calmSeconds: UInt64 = 8, _ read: () async throws -> Value
+    ) async throws {
+        var found = predicted
+        try await wait(for: "\(subject) to be \(predicted), not \(found)", calmSeconds: calmSeconds) {
+            found = try await read()
+            return found == predicted
+        }
+    }
+
+    func sleep(milliseconds: UInt64) async throws {
+        await completed { resume in
+            _ = host.environment.clock.schedule(after: .milliseconds(milliseconds)) { resume(()) }
+        }
+        try checkIsOn()
+    }
+
+    /// Lets the last fault pass, if that takes only a moment. Call it before anything else.
+    func awaitCalm() async throws {
+        let time = cluster.disturbedUntil + Simulation.settlingTime
+        if now < time, cluster.disturbedUntil <= now { try await sleep(milliseconds: (time - now) / 1_000_000 + 1) }
+        calmSince = now
+    }
+
+    private func checkIsOn() throws { if isOver || host.hasRewound() { throw Over() } }
+
+    // MARK: - Calls
+
+    /// - Parameter line: calls with the same number share a connection. The client has 0, and workers have negative ones.
+    /// - Parameter isExpected: any other lasting failure breaks the rule.
+    func call<Request: MethodRequest>(
+        _ request: Request, line: Int = 0, isPoll: Bool = false, isExpected: (GRPCStatus) -> Bool
+    ) async throws -> Result<Request.Answer, GRPCStatus> {
+        var pause: UInt64 = 100
+        while true {
+            let begin = now
+            let result = try await attempt(request, line: line)
+            guard line >= 0 || hasWorkers else { throw Over() }
+            if !isPoll, now - begin > Self.promptCallTime { isDisturbed = true }
+            guard case .failure(let status) = result, !isExpected(status) else { return result }
+            try require(status.isPassing, "\(Request.methodPath) fails: \(status)")
+            isDisturbed = true
+            if line >= 0 {
+                if Outside.writingPaths.contains(Request.methodPath) { doubtCount += 1 }
+                host.onWait("the answer to \(Request.methodPath), after \(status)")
+            }
+            try await sleep(milliseconds: random.draw(pause / 4...pause))
+            pause = min(2 * pause, 2_000)
+        }
+    }
+
+    func attempt<Request: MethodRequest>(_ request: Request, line: Int) async throws -> Result<
+        Request.Answer, GRPCStatus
+    > {
+        try checkIsOn()
+        let connection =
+            connections[line] ?? NodeConnection(cluster, host.environment, random: SeededRandom(seed: random.next()))
+        connections[line] = connection
+        connection.caller = principal
+        var result = Result<Request.Answer, GRPCStatus>.failure(GRPCStatus(.unavailable, "no node has an address"))
+        await completed { (resume: @escaping (()) -> Void) in
+            let call = connection.call(
+                Request.methodPath, request, Request.Answer.self, timeout: NodeConnection.callTimeout
+            ) {
+                result = $0
+                resume(())
+            }
+            if call == nil { resume(()) }
+        }
+        try checkIsOn()
+        return result
+    }
+
+    @discardableResult
+    func send<Request: MethodRequest>(_ request: Request) async throws -> Request.Answer {
+        try await call(request) { _ in false }.get()
+    }
+
+    /// Returns nil if the call is refused with this code.
+    @discardableResult
+    func send<Request: MethodRequest>(_ request: Request, unless code: GRPCCode, line: Int = 0) async throws -> Request
+        .Answer?
+    {
+        let result = try await call(request, line: line) { $0.code == code }
+        return try? result.get()
+    }
+
+    func expectRefusal<Request: MethodRequest>(of request: Request, with code: GRPCCode) async throws {
+        try require(await send(request, unless: code) == nil, "\(Request.methodPath) succeeds, predicted \(code)")
+    }
+
+    func spawn(_ body: @escaping () async throws -> Void) { host.loop.run { try? await body() } }
+
+    /// Keeps one poll open until the exercise ends, and handles the answers side by side.
+    func serve<Request: MethodRequest>(_ poll: Request, _ handle: @escaping (Request.Answer) async throws -> Void) {
+        workerCount += 1
+        spawn { [self, line = -1 - workerCount] in
+            while true {
+                let task = try await call(poll, line: line, isPoll: true) { _ in false }.get()
+                spawn { try await handle(task) }
+                try await sleep(milliseconds: 1)
+            }
+        }
+    }
+
+    /// Sends a worker's answer. Returns nil if its task is over.
+    @discardableResult
+    func answer<Request: MethodRequest>(_ request: Request) async throws -> Request.Answer? {
+        let result = try await call(request, line: -1) { $0.code == .notFound || $0.message == "UnhandledCommand" }
+        return try? result.get()
+    }
+}

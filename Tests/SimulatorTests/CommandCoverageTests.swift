@@ -97,6 +97,8 @@ final class CommandCoverageTests: XCTestCase {
             2 1500 answerSteps a retrying
             3 1500 start b plain refuse fail
             4 3000 callOff b dismissing
+            5 3000 start c plain refuse operation d starting idle
+            6 4500 signal c current withdraw
             """)
         _ = run(outage, "outage")
         var removal = SimulationOptions(seed: 1)

@@ -13,7 +13,7 @@ final class ForgottenChildTests: TwoShardsTestCase {
         let survivor = there
         begin(atLevel: Version.protocolLevel)
         there = survivor
-        here.machine.rewinds.record(at: 1 << 36)
+        here.machine.rewinds.record(at: LogIndex(1 << 36))
         here.machine.rewinds.didSkip(indexCount: (1 << 36) - here.run.id.index.rawValue - 1)
         here.pass(1)
     }

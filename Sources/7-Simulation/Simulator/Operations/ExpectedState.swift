@@ -48,6 +48,7 @@ struct ExpectedState {
             }
             fence = machine.fence
             machine.didRewind(to: next)
+            machine.didSkip(indexCount: next.rawValue - index.rawValue - 1)
             if !shards.isEmpty { machine.replaceLostShards(shards, of: store.group, at: next) }
             var batch = StateBatch(head: stored.head)
             batch.head.metadata.index = next

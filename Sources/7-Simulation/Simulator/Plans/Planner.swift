@@ -9,7 +9,7 @@ struct Planner {
     private var plan = Plan()
 
     /// The share of the plans without chosen features that `BadDayPlanner` draws.
-    private static let badDaysPerMille = 0
+    private static let badDaysPerMille = 250
     private static let stepCounts: ClosedRange<Int> = 300...1_100
     /// With chosen features all casts are alike, and fewer steps suffice.
     private static let chosenStepCounts: ClosedRange<Int> = 100...400

@@ -41,7 +41,8 @@ def changed(event_id: int, recorded: str, instead: str) -> Mismatch:
     """Diagnosis and repairs read the beginning of the message."""
     return Mismatch(
         f"[TMPRL1100] Event {event_id} records {recorded}, but the function {instead}. "
-        "If its steps have changed, restore the former code, or guard the change with ctx.patched"
+        "If its steps have changed, restore the former code, or guard the change with ctx.patched. "
+        "Without a deploy, look for unordered or random code, also in libraries: a loop over a set, jitter, or the clock"
     )
 
 

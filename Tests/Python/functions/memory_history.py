@@ -113,7 +113,7 @@ class History:
         metadata = command.user_metadata if command.HasField("user_metadata") else None
         match kind.removesuffix("_command_attributes"):
             case "schedule_activity_task":
-                self.steps[given.activity_id] = self.add("activity_task_scheduled", activity_id=given.activity_id)
+                self.steps[given.activity_id] = self.add("activity_task_scheduled", activity_id=given.activity_id, input=given.input)
             case "start_timer":
                 event_id = self.add("timer_started", metadata, timer_id=given.timer_id, start_to_fire_timeout=given.start_to_fire_timeout)
                 self.timers[given.timer_id] = self.now + given.start_to_fire_timeout.seconds, event_id

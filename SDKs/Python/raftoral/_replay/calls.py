@@ -73,7 +73,8 @@ class Calls:
         saga = self._saga.admit(name) if self._saga else None
         operation_id, has_key = step_id(run, name, self._name is not None)
         step = Step(run, operation_id, name)
-        step.call, step.options, step.has_key = (body, args, kwargs), self._options, has_key
+        step.take_call((body, args, kwargs))
+        step.options, step.has_key = self._options, has_key
         step.hint = hint
         step.variables = variables
         step.is_clock = body is now

@@ -12,6 +12,7 @@ from .context import Context
 from .formats import rules_of
 from .ids import well_formed
 from .operations import Child, Step
+from .order import Order
 from .run import Run
 from .signals import Signal
 from .state import Operation, changed
@@ -109,8 +110,12 @@ def _step_scheduled(run: Run, event: pb.ActivityTaskScheduledEventAttributes, ev
 
 
 @_on("activity_task_completed")
-def _step_completed(run: Run, event: pb.ActivityTaskCompletedEventAttributes, _: int) -> None:
-    run.recorded.pop(event.scheduled_event_id).end(event.result)
+def _step_completed(run: Run, event: pb.ActivityTaskCompletedEventAttributes, event_id: int) -> None:
+    step, result = run.recorded.pop(event.scheduled_event_id), event.result
+    if isinstance(step, Step) and step.digest and len(result.payloads) > 1:
+        run.order = run.order or Order()
+        run.order.note(step, event_id, result.payloads[1].data, step.digest)
+    step.end(result)
 
 
 @_on("activity_task_failed", "activity_task_timed_out", "activity_task_canceled")

@@ -15,6 +15,7 @@ from .draws import Moved
 from .events import HANDLERS, WAKE_SIGNAL, mismatch
 from .formats import rules_of
 from .operations import Timer
+from .order import Order
 from .run import Run
 from .signals import UNFIT_MARKER
 from .state import changed, marker
@@ -118,6 +119,7 @@ def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -
         run.rules = STRICT if run.function._app._is_strict else FORMAT_2
         return None
     run.rules = rules_of(events[kinds.index(_COMPLETED)].workflow_task_completed_event_attributes.sdk_metadata.lang_used_flags)
+    run.order = Order() if run.rules.is_strict else None
     audit = _Audit(run)
     for event, kind in zip(events, kinds, strict=True):
         if kind == _SIGNALED and (signal := event.workflow_execution_signaled_event_attributes).signal_name == WAKE_SIGNAL:
@@ -181,6 +183,8 @@ class _Audit:
                 if not _lasts(timer, span):
                     self.timers[timer] = span
                     self.fresh_timers.append(timer)
+            elif run.order:
+                run.order.compare(run.recorded[event.event_id], event)
 
     def check_surplus(self) -> None:
         """Code that does more than the history has may have lost a wait, so that the next one has taken its outcome."""
@@ -197,6 +201,8 @@ class _Audit:
         run = self.run
         if not is_closed:
             self.check_surplus()
+            if run.order:
+                run.order.check_unsent(run)
             for timer, span in self.timers.items():
                 run.doubt(timer.name, changed(timer.event_id, f"{timer.id} of {span:g} s", f"asks for {timer.seconds:g} s"))
         run.patches.check(run)

@@ -13,12 +13,16 @@ from typing import Any, NamedTuple
 
 from .._wire import schema as pb
 from .._wire import values
+from .._wire.codec import ARGUMENTS_KEY
 from .._wire.messages import command, duration
+from .arguments import digest_of
 from .ids import well_formed
 from .state import Operation, RunState, shortened
 from .variables import of_attempt
 
 Call = tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]
+# A payload with the digest follows from this by appending its length and its bytes.
+_DIGEST_PREFIX = pb.Payload(metadata={"encoding": b"binary/plain"}).SerializeToString() + b"\x12"
 # The application may seed the shared generator.
 _tickets = random.Random()
 if hasattr(os, "register_at_fork"):
@@ -98,12 +102,20 @@ class Step(Activity):
     # The context variables of the code that has called it.
     variables: contextvars.Context
     hint: Any = Any
-    ticket = b""
+    ticket = digest = b""
     has_key = True
     compensation: "Compensation | None" = None
     is_eager = is_clock = False
+    # Its ticket has another digest, so its result must tell with which arguments it has acted.
+    has_other_arguments = False
     # Of a bound step, also if it was cancelled too late.
     stored_result: pb.Payloads | None = None
+
+    def take_call(self, call: Call) -> None:
+        """The digest is taken at once, because the arguments may change later."""
+        self.call = call
+        if self.run.rules.is_strict:
+            self.digest = digest_of(self.run.original_id + self.name, *call)
 
     def needs_thread(self) -> bool:
         body = self.call[0]
@@ -131,9 +143,12 @@ class Step(Activity):
     def write(self, completion: pb.RespondWorkflowTaskCompletedRequest) -> None:
         attributes = self.describe(completion, self.run.host.lease, self.is_bound or self.run.rules.format > 1)
         attributes.request_eager_execution = self.is_eager
-        attributes.input.payloads[0].data = self.ticket = _tickets.getrandbits(64).to_bytes(8)
+        ticket = attributes.input.payloads[0]
+        ticket.data = self.ticket = _tickets.getrandbits(64).to_bytes(8)
+        if self.digest:
+            ticket.metadata[ARGUMENTS_KEY] = b"%b%c%b" % (_DIGEST_PREFIX, len(self.digest), self.digest)
         if self.compensation and self.compensation.undone:
-            attributes.input.payloads[0].metadata["undoes"] = self.compensation.undone.id.encode()
+            ticket.metadata["undoes"] = self.compensation.undone.id.encode()
 
 
 @dataclasses.dataclass(eq=False)

@@ -23,6 +23,7 @@ from .generators import Generators
 from .ids import StepIDs
 from .loop import IO_REMEDY, Task
 from .operations import Timer
+from .order import Order
 from .patches import Patches
 from .signals import Signal, Signals
 from .state import RunState
@@ -52,6 +53,8 @@ class Run(RunState):
     was_woken_from_outside = False
     wakeup_count = 0
     lost_wakeups: LostWakeups | None = None
+    # Only a strict run has it, once it has something to compare.
+    order: Order | None = None
     result_hint: Any = Any
     report_wakeup: Callable[["Run", Wakeup], object] | None = None
 

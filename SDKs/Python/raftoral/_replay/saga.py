@@ -204,7 +204,8 @@ class SagaState:
                 result = None if undone.stored_result is None else undone.read(undone.stored_result)
                 compensation.call = compensation.call[0], (result,), {}
             step = Step(self.run, compensation.id, compensation.name)
-            step.call, step.options = compensation.call, compensation.options
+            step.take_call(compensation.call)
+            step.options = compensation.options
             step.has_key, step.compensation = compensation.has_key, compensation
             step.variables = compensation.variables
             await self.outlast([step])

@@ -29,6 +29,8 @@ else:
 TRACE_HEADER = "_tracer-data"
 SIGNALS_HEADER = "raftoral-signals"
 KEYS_HEADER = "raftoral-keys"
+# The metadata of a ticket that holds a payload: the digest of the step's arguments, against which guesses could be tested.
+ARGUMENTS_KEY = "arguments"
 # The server or other SDKs read these.
 _PLAIN = {"SearchAttributes", "Memo", "UserMetadata"}
 _JSON = {"encoding": b"json/plain"}
@@ -42,11 +44,14 @@ class Codec(Protocol):
 
 
 def payloads_of(message: Message, boxes: list[tuple[Any, Message]]) -> Iterator[pb.Payload]:
-    """Yields the payloads. Adds each `Any` to `boxes`, with its unpacked content."""
+    """Yields the payloads. Adds each `Any` and each ticket with a digest to `boxes`, with its unpacked content."""
     name = message.DESCRIPTOR.name
     if isinstance(message, pb.Payload):
         if not message.metadata.get("encoding", b"").startswith(b"raftoral/"):
             yield message
+        elif ARGUMENTS_KEY in message.metadata:
+            boxes.append((message, digest := pb.Payload.FromString(message.metadata[ARGUMENTS_KEY])))
+            yield digest
     elif isinstance(message, pb.Header):
         yield from (payload for key, payload in message.fields.items() if key in (SIGNALS_HEADER, KEYS_HEADER))
     elif isinstance(message, pb.RecordMarkerCommandAttributes | pb.MarkerRecordedEventAttributes):
@@ -98,4 +103,7 @@ async def convert(message: Message, change: Callable[[Sequence[Any]], Any]) -> N
             else:
                 payload.metadata[SEALED_NOTES_KEY] = sealed
     for box, content in boxes:
-        box.value = content.SerializeToString()
+        if isinstance(box, pb.Payload):
+            box.metadata[ARGUMENTS_KEY] = content.SerializeToString()
+        else:
+            box.value = content.SerializeToString()

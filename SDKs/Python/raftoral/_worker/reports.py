@@ -89,6 +89,8 @@ async def of_result(client: Client, step: Step, result: object) -> Report:
         # Nobody reads the result of a compensation.
         result = None if step.compensation else result
         results.put(run.rules, result, packed.payloads.add(), step.hint, f"the result of {step.name}")
+        if step.has_other_arguments:
+            values.put(step.digest, packed.payloads.add())
         if client.settings.codec:
             await _encode(client, report)
             packed = report.result

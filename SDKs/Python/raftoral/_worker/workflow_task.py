@@ -126,6 +126,8 @@ class WorkflowTask:
             last = [seen_marker(run, 0), self.closing]
         else:
             check_waits(run)
+            if run.order:
+                run.order.check_unsent(run)
             self.add_operations(run, completion)
             last = [seen_marker(run, len(run.unsent)), wait_marker(run)]
         for command in last:

@@ -1,0 +1,106 @@
+"""A short digest of what a step is called with. It covers only what is cheap to read, and the same in each process."""
+
+import contextlib
+import dataclasses
+import functools
+import hashlib
+from collections.abc import Callable, Iterable
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from enum import Enum
+from itertools import islice
+from pathlib import PosixPath, PurePosixPath, WindowsPath
+from types import FunctionType, MethodType, NoneType
+from typing import Any, cast
+from uuid import UUID
+
+# The values that a digest covers: in all, and of one collection or model.
+VALUE_COUNT_MAX = 128
+MEMBER_COUNT_MAX = 32
+# The characters or bytes at each end of a longer text.
+END_LENGTH_MAX = 256
+# If a deploy changes the arguments of 10,000 steps, a collision stalls fewer than one such run in a million.
+_DIGEST_BYTE_COUNT = 6
+_INTEGER_MASK = (1 << 256) - 1
+_PRINTED = {NoneType, bool, float, UUID, Decimal, date, datetime, time, timedelta, PosixPath, PurePosixPath, WindowsPath}
+_SCALARS = {*_PRINTED, str, bytes, int}
+
+
+def _form(value: Any) -> object:
+    kind = type(value)
+    if kind is str or kind is bytes:
+        return value if len(value) <= 2 * END_LENGTH_MAX else (len(value), value[:END_LENGTH_MAX], value[-END_LENGTH_MAX:])
+    return value & _INTEGER_MASK if kind is int else str(value)[:END_LENGTH_MAX]
+
+
+def _attributes(names: Iterable[str], value: object) -> Iterable[object]:
+    """A property, a proxy or a lazy column could do I/O, so this reads only what the object holds."""
+    try:
+        return map(object.__getattribute__(value, "__dict__").get, names)
+    except AttributeError:
+        slots = getattr(type(value), "__slots__", ())
+        return [object.__getattribute__(value, name) for name in names if name in slots]
+
+
+def _of_set(value: set[object]) -> Iterable[object]:
+    return sorted(ascii(_form(one)) for one in value if type(one) in _SCALARS) if len(value) <= MEMBER_COUNT_MAX else ()
+
+
+@functools.lru_cache(maxsize=1_000)
+def _reader(kind: Any) -> Callable[[Any], Iterable[object]]:
+    """Gives the members of a value of this type."""
+    if issubclass(kind, Enum):
+        return lambda value: (value._name_,)
+    if issubclass(kind, str):
+        return lambda value: (str.__str__(value),)
+    if issubclass(kind, dict):
+        return dict.items
+    if issubclass(kind, list | tuple):
+        return list.__iter__ if issubclass(kind, list) else tuple.__iter__
+    if kind is set or kind is frozenset:
+        return _of_set
+    fields = {one.name: one for one in dataclasses.fields(kind)} if dataclasses.is_dataclass(kind) else getattr(kind, "model_fields", {})
+    # A field that is hidden from `repr` may be a secret.
+    return functools.partial(_attributes, [name for name, one in fields.items() if one.repr] if fields else ["id"])
+
+
+def _constant(value: Any) -> object:
+    """A body may change its object or what it has captured, which a replay does not repeat."""
+    kind = type(value)
+    is_frozen = getattr(getattr(kind, "__dataclass_params__", None), "frozen", False) or getattr(kind, "model_config", {}).get("frozen")
+    return value if is_frozen or kind in _SCALARS or issubclass(kind, tuple | Enum) else tuple(_attributes(["id"], value))
+
+
+def _carried(body: Any, has_arguments: bool) -> list[object]:
+    found: list[object] = []
+    if type(body) is functools.partial:
+        found, body = [body.args, body.keywords], body.func
+    # A cell or a slot may be empty.
+    with contextlib.suppress(Exception):
+        if type(body) is MethodType:
+            found.append(_constant(body.__self__))
+        elif type(body) is FunctionType and not (has_arguments or found):
+            found += map(_constant, body.__defaults__ or ())
+            found += (_constant(cell.cell_contents) for cell in body.__closure__ or ())
+    return found
+
+
+def digest_of(salt: str, body: object, args: tuple[object, ...], kwargs: dict[str, object]) -> bytes:
+    values = list(args[:MEMBER_COUNT_MAX])
+    if kwargs:
+        values += islice(kwargs.items(), MEMBER_COUNT_MAX)
+    if type(body) is not FunctionType or not values:
+        values += _carried(body, bool(values))[:MEMBER_COUNT_MAX]
+    forms: list[object] = [salt]
+    # The list grows breadth first, so that a large argument does not hide the next one.
+    for value in values:
+        try:
+            if (kind := type(value)) in _SCALARS:
+                forms.append(_form(value))
+            elif room := VALUE_COUNT_MAX - len(values):
+                values.extend(islice(_reader(cast(Any, kind))(value), min(MEMBER_COUNT_MAX, room)))
+                forms.append([len(values)])
+        except Exception:  # noqa: BLE001
+            # A step takes any object, also one that cannot be read.
+            forms.append(None)
+    return hashlib.blake2s(ascii(forms).encode(), digest_size=_DIGEST_BYTE_COUNT).digest()

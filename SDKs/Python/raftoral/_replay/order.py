@@ -1,0 +1,92 @@
+"""Notices that a strict replay begins work of one name in another order, which the ids do not show.
+
+Other arguments alone may come from a deploy. It is a reordering if the arguments that one occurrence has lost turn up at another.
+"""
+
+import hashlib
+
+from .._errors import Mismatch
+from .._wire import schema as pb
+from .._wire.codec import ARGUMENTS_KEY
+from .operations import Activity, Child, Step, Timer
+from .state import Operation, RunState
+
+# The id without its number, and a digest.
+_Call = tuple[str, bytes]
+
+
+def _call(operation: Operation, digest: bytes) -> _Call:
+    return operation.id.rstrip("0123456789"), digest
+
+
+def _of_input(packed: pb.Payloads, *target: str) -> bytes:
+    digests = [hashlib.sha256(one.data).digest() for one in packed.payloads]
+    return hashlib.sha256(ascii((target, digests)).encode()).digest()
+
+
+def _of_child(child: Child, packed: pb.Payloads, workflow_id: str) -> bytes:
+    """A generated id follows the occurrence."""
+    return _of_input(packed, workflow_id.removesuffix(child.run.key(child.id)))
+
+
+def _asked(operation: Operation) -> bytes:
+    if isinstance(operation, Step):
+        return operation.digest
+    if isinstance(operation, Activity):
+        return _of_input(operation.input)
+    if isinstance(operation, Child):
+        start = operation.command.start_child_workflow_execution_command_attributes
+        return _of_child(operation, start.input, start.workflow_id)
+    signal = operation.command.signal_external_workflow_execution_command_attributes
+    return _of_input(signal.input, signal.execution.workflow_id, signal.signal_name)
+
+
+def _recorded(operation: Operation, event: pb.HistoryEvent) -> bytes:
+    if isinstance(operation, Step):
+        tickets = event.activity_task_scheduled_event_attributes.input.payloads
+        return pb.Payload.FromString(tickets[0].metadata.get(ARGUMENTS_KEY, b"")).data if tickets else b""
+    if isinstance(operation, Activity):
+        return _of_input(event.activity_task_scheduled_event_attributes.input)
+    if isinstance(operation, Child):
+        start = event.start_child_workflow_execution_initiated_event_attributes
+        return _of_child(operation, start.input, start.workflow_id)
+    signal = event.signal_external_workflow_execution_initiated_event_attributes
+    return _of_input(signal.input, signal.workflow_execution.workflow_id, signal.signal_name)
+
+
+class Order:
+    def __init__(self) -> None:
+        # Of the occurrences that differ from their records: what the history has, with its event, and what the code asks for.
+        self.lost: dict[_Call, tuple[int, str]] = {}
+        self.gained: dict[_Call, str] = {}
+
+    def compare(self, operation: Operation, event: pb.HistoryEvent) -> None:
+        recorded, asked = _recorded(operation, event), _asked(operation)
+        if isinstance(operation, Step):
+            operation.has_other_arguments = recorded not in (b"", asked)
+        self.note(operation, event.event_id, recorded, asked)
+
+    def note(self, operation: Operation, event_id: int, recorded: bytes, asked: bytes) -> None:
+        if recorded and recorded != asked:
+            lost, gained = _call(operation, recorded), _call(operation, asked)
+            self.lost[lost], self.gained[gained] = (event_id, operation.id), operation.id
+            self.check(gained, operation.id)
+            if lost in self.gained:
+                self.check(lost, self.gained[lost])
+
+    def check_unsent(self, run: RunState) -> None:
+        """The repetition may come many workflow tasks after the replay."""
+        if self.lost:
+            for operation in run.unsent.values():
+                if not isinstance(operation, Timer):
+                    self.check(_call(operation, _asked(operation)), operation.id)
+
+    def check(self, call: _Call, operation_id: str) -> None:
+        if call in self.lost:
+            event_id, former_id = self.lost[call]
+            raise Mismatch(
+                f"[TMPRL1100] Event {event_id} records {former_id}, but the function gives its arguments to {operation_id}. "
+                "The order has changed, as when your code or a library loops over a set. Sort the items, or name each of "
+                "concurrent steps after its item, by ctx.options(name=...). This run continues only in its recorded order. "
+                "If a deploy is the cause, restore the former code, or guard the change with ctx.patched"
+            )

@@ -1,0 +1,186 @@
+"""A replay that begins repeated work in another order, as a loop over a set does, stalls. Changed arguments continue."""
+
+import asyncio
+import contextlib
+import dataclasses
+import itertools
+import uuid
+from functools import partial
+from types import SimpleNamespace
+
+import pydantic
+import pytest
+import raftoral
+import raftoral.testing
+from raftoral._testing.strict import StrictWorker
+from raftoral._wire.codec import convert
+from raftoral._worker.runs import Runs
+
+from functions.memory_history import Decider, History, payloads
+from functions.sites import needs_raftoral
+from support.nodes import PATIENCE
+
+
+@dataclasses.dataclass(frozen=True)
+class Order:
+    number: int
+
+    def refund(self): ...
+
+
+class Model(pydantic.BaseModel):
+    number: int
+
+
+def refund(*_, **__): ...
+
+
+def flip(given):
+    return [raftoral.Payload(metadata=one.metadata, data=bytes(byte ^ 255 for byte in one.data)) for one in given]
+
+
+async def undone(ctx, number, _):
+    try:
+        async with ctx.saga() as saga:
+            await saga.options(name="hold", undo=partial(refund, number)).step(refund)
+            raise raftoral.Failed("no")
+    except raftoral.Failed:
+        pass
+
+
+CYCLE = []
+CYCLE += [CYCLE] * 100_000
+CALLS = {
+    "plain": lambda ctx, n, _: ctx.step(refund, object(), n),
+    "keyword": lambda ctx, n, _: ctx.step(refund, order={"id": uuid.UUID(int=n)}),
+    "model": lambda ctx, n, _: ctx.step(refund, [Model(number=n)]),
+    "object": lambda ctx, n, _: ctx.step(refund, SimpleNamespace(id=n)),
+    "set": lambda ctx, n, _: ctx.step(refund, {n, "a"}),
+    "large": lambda ctx, n, _: ctx.step(refund, CYCLE, 1 << 20_000, "\ud800" * 9_999 + str(n)),
+    "method": lambda ctx, n, _: ctx.step(Order(n).refund),
+    "closure": lambda ctx, n, _: ctx.options(name="refund").step(lambda: refund(n)),
+    "compensation": undone,
+    "activity": lambda ctx, n, _: ctx.options(queue="other").activity("refund", n),
+    "child": lambda ctx, n, child: ctx.child(child, n),
+    "child id": lambda ctx, n, child: ctx.child(child.options(id=f"c{n}"), 0),
+    "signal": lambda ctx, n, _: ctx.send(f"c{n}", "go"),
+}
+
+
+class Loop(History):
+    def __init__(self, kind="plain", strict=True):
+        super().__init__("work", "runs")
+        self.call, self.strict, self.ends = CALLS[kind], strict, []
+
+    def apply(self, command):
+        given = getattr(command, kind := command.WhichOneof("attributes"))
+        if kind.startswith("start_child"):
+            begun = self.add("start_child_workflow_execution_initiated", control=given.control, input=given.input, workflow_id=given.workflow_id)
+            self.ends.append(partial(self.add, "child_workflow_execution_completed", initiated_event_id=begun, result=payloads(None)))
+        elif kind.startswith("signal"):
+            fields = {"control": given.control, "input": given.input, "signal_name": given.signal_name, "workflow_execution": given.execution}
+            begun = self.add("signal_external_workflow_execution_initiated", **fields)
+            self.ends.append(partial(self.add, "external_workflow_execution_signaled", initiated_event_id=begun))
+        else:
+            super().apply(command)
+
+    def advance(self, numbers, count=9):
+        """A fresh worker ends `count` more calls. Returns the error of a stall."""
+        app = raftoral.App("runs", strict=self.strict)
+
+        @app.function
+        async def child(ctx, number: int) -> None: ...
+
+        @app.function
+        async def work(ctx):
+            for number in numbers:
+                try:
+                    await self.call(ctx, number, child)
+                except raftoral.UsageError:
+                    return
+
+        with Decider(app) as decider:
+            for _ in range(count * (2 if self.call is undone else 1)):
+                if (error := self.decide(decider)) or self.is_closed:
+                    return error
+                for step_id in list(self.steps):
+                    self.complete(step_id, payloads(None))
+                while self.ends:
+                    self.ends.pop()()
+        return None
+
+
+@pytest.mark.parametrize("kind", CALLS)
+def test_each_other_order_of_the_past_stalls_before_a_repetition(kind):
+    for first, count in itertools.product([(0, 1, 2), (5, 5, 7)], (1, 2, 3)):
+        for second in set(itertools.permutations(first)):
+            loop = Loop(kind)
+            assert loop.advance(first, count) is None
+            error = loop.advance(second)
+            assert loop.is_closed == (first[:count] == second[:count]), (first, second, count, error)
+            assert loop.is_closed or "a set" in str(error) and "name=" in str(error)
+
+
+def test_the_repetition_is_not_sent_and_the_former_order_continues():
+    loop = Loop()
+    loop.advance([0, 1], 1)
+    assert loop.advance([1, 0], 1) and not loop.steps
+    assert loop.advance([0, 1]) is None and loop.is_closed
+
+
+@pytest.mark.parametrize("kind", CALLS)
+@pytest.mark.parametrize("old, new", [(range(5), range(10, 15)), ([1] * 5, [2] * 5), (range(5), [0] * 5)])
+def test_deploys_and_rollbacks_of_other_arguments_continue(kind, old, new):
+    loop = Loop(kind)
+    assert [loop.advance(numbers, 2) for numbers in (old, new, old)] == [None] * 3 and loop.is_closed
+
+
+def test_another_app_records_nothing_and_continues():
+    loop = Loop(strict=False)
+    loop.advance([0, 1], 1)
+    assert loop.advance([1, 0]) is None and "arguments" not in str(loop.events)
+
+
+def test_the_digest_is_salted_and_passes_the_codec():
+    def digest(loop):
+        ticket = loop.events[4].activity_task_scheduled_event_attributes.input.payloads[0]
+        return raftoral.Payload.FromString(ticket.metadata["arguments"]).data
+
+    loop, other = Loop(), Loop()
+    other.events[0].workflow_execution_started_event_attributes.original_execution_run_id = str(uuid.UUID(int=9))
+    loop.advance([0], 1)
+    other.advance([0], 1)
+    assert (plain := digest(loop)) != digest(other)
+    asyncio.run(convert(loop.events[4], flip))
+    assert plain not in loop.events[4].SerializeToString()
+    asyncio.run(convert(loop.events[4], flip))
+    assert digest(loop) == plain
+
+
+@needs_raftoral
+@pytest.mark.parametrize("other, effects", [([1, 0], [1]), ([7, 8], [7, 1])])
+def test_an_attempt_on_a_worker_with_another_order_is_not_repeated(program, monkeypatch, other, effects):
+    monkeypatch.setenv("PATH", str(program.parent), prepend=":")
+    # Only a test's worker refuses every change of arguments.
+    monkeypatch.setattr(StrictWorker, "observer", property(lambda _: None, lambda *_: None), raising=False)
+
+    def find_by_replay(runs, task, then, find=Runs.find_step):
+        with monkeypatch.context() as patch:
+            patch.setattr(runs, "tasks", {})
+            find(runs, task, then)
+
+    monkeypatch.setattr(Runs, "find_step", find_by_replay)
+    app, done = raftoral.App("runs", strict=True), []
+
+    @app.function
+    async def work(ctx):
+        for number in other if ctx._run.is_copy and not done else [0, 1]:
+            await ctx.options(attempts=1).step(done.append, number)
+
+    async def main():
+        async with raftoral.testing.serve(app, codec=SimpleNamespace(encode=flip, decode=flip)):
+            await (await work.start()).result()
+
+    with pytest.raises(raftoral.UsageError, match="a set") if len(effects) == 1 else contextlib.nullcontext():
+        asyncio.run(asyncio.wait_for(main(), PATIENCE))
+    assert done == effects

@@ -25,6 +25,8 @@ package final class Auditor {
     private var savedRuns: [Run] = []
     /// False once the clocks of groups differ: the timestamps of different workflow ids then say nothing about their order.
     package var hasOneClock = true
+    /// When a recovery has ended; 0: there was none. It loses nothing here, but the cluster cannot know that, and doubts its attempts.
+    package var recoveredAt: Nanoseconds = 0
     /// Workflow ids with events that nobody has read and that are gone. Something may have happened there unseen.
     private(set) var incompleteIDs: Set<String> = []
     /// Workflow ids that an operator has taken back to an earlier state. Their steps may happen again.

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralMessages
 @_spi(Simulation) import RaftoralNode
 import RaftoralTemporalMessages
 import RaftoralTransport
@@ -168,7 +169,21 @@ final class WorkerClient {
                 checker.fail(
                     "who waits for a result may go on to wait", "\(runs[index].workflowID): no event, no token")
             }
+            answerAttemptInDoubt(of: runs[index])
             awaitEnd(index, response.nextPageToken)
+        }
+    }
+
+    /// After a restore or a recovery, a single attempt whose end nobody has seen waits for an operator.
+    private func answerAttemptInDoubt(of run: StartedRun) {
+        guard simulation.statistics.restores + simulation.statistics.recoveries > 0 else { return }
+        let request = GetPausedStepsRequest(workflowID: run.workflowID, runUUID: run.runID)
+        connection.insist(GetPausedStepsRequest.methodPath, request, GetPausedStepsRequest.Answer.self) {
+            [unowned self] result in
+            guard let step = try? result.get().steps.first else { return }
+            var answer = AnswerStepRequest(retrying: step, of: run.workflowID, runUUID: run.runID)
+            answer.answer = "fail"
+            connection.insist(AnswerStepRequest.methodPath, answer, AnswerStepRequest.Answer.self) { _ in }
         }
     }
 

@@ -39,8 +39,10 @@ struct ActivityPredictions {
                 guard asked.activityType?.name == Predictions.samplePrefix,
                     !all.auditor.restartedIDs.contains(run.workflowID),
                     all.auditor.retriedPauses[id] == nil,
-                    all.completion(upTo: step.begin.eventID, in: run)?.record.response != nil
+                    let command = all.completion(upTo: step.begin.eventID, in: run)?.record, command.response != nil
                 else { continue }
+                // A last attempt from before a recovery pauses instead of timing out.
+                if command.sentAt < all.auditor.recoveredAt, asked.retryPolicy?.maximumAttempts ?? 0 > 0 { continue }
                 let life = ActivityLife(
                     all: all, run: run, step: step, asked: asked, handOuts: byID[id] ?? [], reports: reports[id] ?? [])
                 life.check(idle)

@@ -58,6 +58,7 @@ extension Examination {
         guard cluster.statistics.restores == 0, calmDown() else { return }
         cluster.inflict(Fault(kind: .loseMajority, at: 0, duration: 0, choice: choice))
         awaitLeaders()
+        if cluster.statistics.recoveries > 0 { outside.auditor.recoveredAt = outside.now }
     }
 
     func promote(isPlanned: Bool, oldReturns: Bool) {

@@ -34,6 +34,8 @@ final class Settlement {
 
     private func has(_ some: String...) -> Bool { some.contains(where: words.contains) }
 
+    /// A last attempt that a disaster has left in doubt pauses, whatever it has chosen.
+    private var mayPauseSteps: Bool { has("outage") || clients.outside.era > 0 || clients.auditor.recoveredAt > 0 }
     private var caller: Caller { clients.caller }
     private var now: Nanoseconds { clients.outside.now }
 
@@ -108,7 +110,7 @@ final class Settlement {
                 await caller.send(
                     Temporal.UnpauseWorkflowExecutionRequest(namespace: defaultNamespace, workflowID: run.workflowID))
             }
-            if has("outage"), waits.contains(where: { $0.runID == run.runID }) { await retryPausedSteps(of: run) }
+            if mayPauseSteps, waits.contains(where: { $0.runID == run.runID }) { await retryPausedSteps(of: run) }
             guard has("pauseActivities"), waits.contains(where: { $0.runID == run.runID }) else { continue }
             await caller.send(Temporal.UnpauseActivityRequest(unpausingAllOf: .init(workflowID: run.workflowID)))
         }

@@ -60,6 +60,31 @@ final class TemporalCallTests: XCTestCase {
         XCTAssertEqual(end(of: reset), "ok after 0 s")
     }
 
+    /// The end of a heartbeat that comes so long after the start of a lease of 10 s. A write has been waiting for a second.
+    private func heartbeatOnSlowDisk(afterSeconds seconds: UInt64) throws -> String {
+        let step = Temporal.ScheduleActivityTaskCommandAttributes(
+            activityID: "a", activityType: .init(name: "t"), startToCloseTimeout: .init(seconds: 600),
+            heartbeatTimeout: .init(seconds: 10))
+        try Tenant("shop", on: node).begin("w", [.scheduleActivityTaskCommandAttributes(step)])
+        let task = try node.ask(Temporal.PollActivityTaskQueueRequest(namespace: "shop", taskQueue: .init(name: "w")))
+        node.pass(.seconds(seconds - 1) - .milliseconds(100))
+        node.delaySyncs(by: .seconds(4))
+        _ = node.send(
+            Temporal.SignalWorkflowExecutionRequest(namespace: "shop", workflowExecution: execution, signalName: "s"))
+        node.pass(.milliseconds(1_100))
+        return end(
+            of: node.send(Temporal.RecordActivityTaskHeartbeatRequest(taskToken: task.taskToken, namespace: "shop")))
+    }
+
+    func testAHeartbeatDoesNotWaitForASlowDisk() throws {
+        XCTAssertEqual(try heartbeatOnSlowDisk(afterSeconds: 9), "ok after 0 s")
+    }
+
+    func testAHeartbeatDoesNotOvertakeTheEndOfItsLease() throws {
+        let end = try heartbeatOnSlowDisk(afterSeconds: 11)
+        XCTAssertTrue(end.hasPrefix("notFound"), end)
+    }
+
     func testARequestForTheCloseEventWaitsOnce() throws {
         try Tenant("shop", on: node).start("w")
         let request = Temporal.GetWorkflowExecutionHistoryRequest(

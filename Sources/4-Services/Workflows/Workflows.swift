@@ -27,7 +27,7 @@ package final class Workflows: GroupService {
     package var foreignBusyQueues: [PolledQueue] = []
     private var timeGaps = TimeGaps()
     let ownership: RunOwnership
-    private let deadlines: RunDeadlines
+    let deadlines: RunDeadlines
     private var jobs: [any GroupService]
     private var effectJobs: [any EffectJob] = []
     package private(set) weak var router: Router?

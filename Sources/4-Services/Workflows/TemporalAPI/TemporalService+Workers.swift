@@ -123,9 +123,8 @@ extension TemporalService {
         guard let token = ownToken(request.taskToken) else { return translate(request, call, for: heartbeat) }
         // The entry follows. If it is lost with this leader, the next one grants a whole lease.
         if workflows.group.isSlow, request.details.isEmpty, workflows.group.takesCommands,
-            let presence = workflows.group.presence(engine.rules),
             let run = engine.run(token.run), run.namespaceName.isExactly(namespace),
-            run.activities.onlyRenewsLease(of: token, presence)
+            workflows.deadlines.onlyRenewsLease(of: token, in: run)
         {
             reached("a slow leader renews a lease before its entry is stored")
             let heartbeat = ExecutionCommand.heartbeat(target: .init(token: token), identity: request.identity)

@@ -61,6 +61,12 @@ final class SingleNode {
         }
     }
 
+    func delaySyncs(by time: Nanoseconds) {
+        let delay = loop.syncDelay ?? SyncDelay(world)
+        (loop.syncDelay, disk.syncDelay) = (delay, delay)
+        delay.time = time
+    }
+
     func pass(_ time: Nanoseconds, orUntil condition: () -> Bool = { false }) {
         let end = world.now + time
         while !condition(), world.step(until: end) {}

@@ -48,6 +48,7 @@ final class BadDayTests: XCTestCase {
 
     func testAMajorityOfHungDisksIsReportedAsDown() throws {
         try check(nodes: 3, ["0 hangDisks followers"])
+        try check(nodes: 1, shards: 3, ["0 hangDisks leader"])
     }
 
     func testTheTimeCatchesUpWithCorrectedClocks() throws {

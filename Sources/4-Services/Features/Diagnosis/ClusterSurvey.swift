@@ -95,13 +95,15 @@ final class ClusterSurvey {
 }
 
 extension ClusterSurvey.Result {
+    var attendance: Attendance {
+        let refusing = Set(failures.filter { $0.value.isRefusalOfNode }.keys)
+        return Attendance(answering: Set(answers.keys), refusing: refusing, views: status.groups + views)
+    }
+
     /// - Parameter hasLeader: it has said who polls, which one of release 0.2.0 cannot.
     func report(hasLeader: Bool, nowMilliseconds: Int64) -> ClusterReport {
         let group = status.groups.last
-        let refusing = Set(failures.filter { $0.value.isRefusalOfNode }.keys)
-        let attendance = Attendance(
-            answering: Set(answers.keys), refusing: refusing,
-            views: status.groups + views)
+        let attendance = attendance
         var report = status.verdict(
             attendance, hasLeader: hasLeader || attendance.running.contains(group?.leaderNodeID ?? .none))
         let noteCount = report.notes.count

@@ -90,7 +90,9 @@ struct OverviewCalls {
         overview.cluster = nodes.report(hasLeader: hasLeader, nowMilliseconds: overview.nowMilliseconds)
         overview.cluster.groups = groups(of: nodes.status, knowing: overview.namespaces)
         // The group that is down is not the one of this namespace.
-        if overview.cluster.health == .down, hasLeader, !request.allNamespaces, !nodes.status.isUndivided {
+        if overview.cluster.health == .down, hasLeader, !request.allNamespaces, !nodes.status.isUndivided,
+            nodes.attendance.stalledGroups.isDisjoint(with: router.shards(of: request.namespaceName).map(\.group))
+        {
             overview.cluster.health = .warning
         }
         if overview.cluster.health != .well { overview.health = overview.cluster.health }

@@ -80,6 +80,9 @@ struct ArchiveReader {
             let entry = try await extract(.index(index), limits)
             // The first entries of a cluster have no time.
             guard entry.milliseconds > 0 else { return nil }
+            // The time of an image is only an upper bound for its entries, so the archive may begin after the entry's time.
+            let image = try await ArchiveImages(chain).newest { $0.milliseconds <= entry.milliseconds }
+            guard image != nil else { return nil }
             let (at, before) = (ReplayTarget.time(entry.milliseconds), ReplayTarget.time(entry.milliseconds - 1))
             let point = try await extract(at, limits)
             if point.index < index || point.milliseconds != entry.milliseconds {

@@ -81,7 +81,8 @@ class OneRun {
       return NOTHING;
     };
     const same = (_, request) => request;
-    const client = { limits: LIMITS, settings: {}, encode: same, seal: same, channel: { send }, ask: async () => {} };
+    const channel = { send, pace: { milliseconds: () => 0 } };
+    const client = { limits: LIMITS, settings: {}, encode: same, seal: same, channel, ask: async () => {} };
     const steps = { reservedCount: 0, reserve: () => false, withdraw() {} };
     const report = (_, stall) => setImmediate(this.endTask, { stall });
     this.runs = new Runs({ app, client, steps, report, logger, options: {}, checked: (packed) => packed });

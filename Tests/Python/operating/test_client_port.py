@@ -84,7 +84,7 @@ def test_a_shutdown_answers_idle_polls_instead_of_cutting_them(processes):
     describe = temporal.DescribeTaskQueueRequest(task_queue_type=1, **queue)
     wait_for("the poll waits", lambda: stub.DescribeTaskQueue(describe, timeout=PATIENCE).pollers)
     follower.send(signal.SIGTERM)
-    assert poll.code() == grpc.StatusCode.UNAVAILABLE and "shutting down" in poll.details()
+    assert poll.code() == grpc.StatusCode.OK and poll.result() == temporal.PollWorkflowTaskQueueResponse()
     assert follower.wait() == 0
 
 

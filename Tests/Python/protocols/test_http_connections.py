@@ -163,10 +163,13 @@ def test_a_node_that_shuts_down_answers_what_has_begun(processes):
 
 def test_without_a_majority_calls_fail_and_the_page_stays(processes):
     survivor, *others = processes.cluster(3)
-    with Raw(survivor, head("GET", long_poll(survivor, "orphan"))) as waiting:
+    with Raw(survivor, head("GET", path := long_poll(survivor, "orphan"))) as waiting:
         for other in others:
             other.end()
-        assert waiting.answer()[0] == 503
+        status, _, body = waiting.answer()
+        assert status == 200 and json.loads(body)["nextPageToken"] and json.loads(body)["history"] == {}
+    with Raw(survivor, head("GET", path)) as again:
+        assert again.answer()[0] == 503
     assert call(survivor, "POST", "/api/rpc/raftoral.ClusterService/Status")["nodeId"] == "1"
     assert curl(survivor, "/").endswith(b"200 1.1")
 

@@ -94,22 +94,23 @@ final class UnreadyNodeTests: ClusterOfThree {
         let start = Temporal.StartWorkflowExecutionRequest(
             workflowID: "w", workflowType: .init(name: "t"), taskQueue: .init(name: "q"), requestID: "r")
         _ = try ask(client, Path.startWorkflowExecution, start.encoded()).get()
-        var failures: [GRPCStatus?] = []
+        var codes: [String: GRPCCode] = [:]
         for (path, request) in waits {
             client.ask(path, request) {
-                if case .failure(let status) = $0 { failures.append(status) } else { failures.append(nil) }
+                if case .failure(let status) = $0 { codes[path] = status.code } else { codes[path] = .ok }
             }
         }
         letTimePass(.seconds(1))
         XCTAssertEqual(try health(probe, of: node), [.serving])
-        XCTAssertEqual(failures.count, 0)
+        XCTAssertEqual(codes, [:])
 
         let begin = world.now
         try trouble()
         waitUntil("the node sends its clients away") { node.cluster.server.dismissal != nil }
         letTimePass(.milliseconds(100))
         XCTAssertLessThan(world.now - begin, .seconds(13))
-        XCTAssertEqual(failures.map { $0?.code }, waits.map { _ in .unavailable })
+        // The waits for a result and for an update get their empty answers, because SDKs take a late error as final.
+        XCTAssertEqual(waits.map { codes[$0.path] }, [.unavailable, .ok, .unavailable, .ok])
         XCTAssertTrue(node.unreadyReasons.contains { $0.contains(reason) }, "\(node.unreadyReasons)")
         XCTAssertEqual(node.workflows.runs.waiters.count, 0)
         XCTAssertEqual(try health(probe, of: node), [.notServing])

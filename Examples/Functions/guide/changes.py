@@ -25,3 +25,9 @@ async def mail_receipt(ctx: raftoral.Context, receipt: str) -> None:
 def check_replay() -> None:
     count = raftoral.testing.replay(app, "runs.jsonl")
     print(f"{count} runs replay")
+
+
+async def mail_receipts(ctx: raftoral.Context, receipts: list[str]) -> None:
+    ctx.allow_new_arguments()
+    for receipt in receipts:
+        await ctx.step(send_mail, receipt.upper())

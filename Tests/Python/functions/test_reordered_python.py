@@ -1,4 +1,4 @@
-"""A replay that begins repeated work in another order, as a loop over a set does, stalls. Changed arguments continue."""
+"""A replay that begins repeated work in another order, as a loop over a set does, stalls. Changed arguments need consent."""
 
 import asyncio
 import contextlib
@@ -68,9 +68,9 @@ CALLS = {
 
 
 class Loop(History):
-    def __init__(self, kind="plain", strict=True):
+    def __init__(self, kind="plain", strict=True, allows=True):
         super().__init__("work", "runs")
-        self.call, self.strict, self.ends = CALLS[kind], strict, []
+        self.call, self.strict, self.allows, self.ends = CALLS[kind], strict, allows, []
 
     def apply(self, command):
         given = getattr(command, kind := command.WhichOneof("attributes"))
@@ -93,6 +93,8 @@ class Loop(History):
 
         @app.function
         async def work(ctx):
+            if self.allows:
+                ctx.allow_new_arguments()
             for number in numbers:
                 try:
                     await self.call(ctx, number, child)
@@ -135,6 +137,21 @@ def test_deploys_and_rollbacks_of_other_arguments_continue(kind, old, new):
     assert [loop.advance(numbers, 2) for numbers in (old, new, old)] == [None] * 3 and loop.is_closed
 
 
+@pytest.mark.parametrize("kind", CALLS)
+@pytest.mark.parametrize("count, new", [(1, [1, 2, 3]), (1, [3, 2, 1, 0]), (2, [0, 2, 3]), (2, [0, 7])])
+def test_without_consent_other_items_stall_before_any_effect(kind, count, new):
+    loop = Loop(kind, allows=False)
+    assert loop.advance(range(4), count) is None
+    assert "allow_new_arguments" in str(loop.advance(new)) and not loop.steps and not loop.ends
+    assert loop.advance(range(4)) is None and loop.is_closed
+
+
+@pytest.mark.parametrize("kind", CALLS)
+def test_without_consent_a_name_that_is_used_once_takes_other_arguments(kind):
+    loop = Loop(kind, allows=False)
+    assert [loop.advance([0], 1), loop.advance([1])] == [None] * 2 and loop.is_closed
+
+
 def test_another_app_records_nothing_and_continues():
     loop = Loop(strict=False)
     loop.advance([0, 1], 1)
@@ -174,6 +191,7 @@ def test_an_attempt_on_a_worker_with_another_order_is_not_repeated(program, monk
 
     @app.function
     async def work(ctx):
+        ctx.allow_new_arguments()
         for number in other if ctx._run.is_copy and not done else [0, 1]:
             await ctx.options(attempts=1).step(done.append, number)
 

@@ -175,6 +175,11 @@ class Context(Calls):
         self._run.check_access()
         self._run.patches.deprecate(self._run, name)
 
+    def allow_new_arguments(self) -> None:
+        """Lets a strict run continue although repeated steps, children or signals get other arguments than it has recorded."""
+        self._run.check_access()
+        self._run.allows_new_arguments = True
+
     def set_attributes(self, **attributes: str | float | bool | datetime | list[str] | None) -> None:
         """Sets search attributes, by which lists find the run. None removes one."""
         run = self._run

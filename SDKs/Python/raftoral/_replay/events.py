@@ -114,7 +114,7 @@ def _step_completed(run: Run, event: pb.ActivityTaskCompletedEventAttributes, ev
     step, result = run.recorded.pop(event.scheduled_event_id), event.result
     if isinstance(step, Step) and step.digest and len(result.payloads) > 1:
         run.order = run.order or Order()
-        run.order.note(step, event_id, result.payloads[1].data, step.digest)
+        run.order.compare_result(step, event_id, result.payloads[1].data)
     step.end(result)
 
 

@@ -1,6 +1,7 @@
 """Notices that a strict replay begins work of one name in another order, which the ids do not show.
 
-Other arguments alone may come from a deploy. It is a reordering if the arguments that one occurrence has lost turn up at another.
+Where a name repeats, other arguments may be those of another item, so they stall. If the code allows new ones, only a certain
+reordering does: the arguments that one occurrence has lost turn up at another.
 """
 
 import hashlib
@@ -15,8 +16,12 @@ from .state import Operation, RunState
 _Call = tuple[str, bytes]
 
 
+def _name(operation_id: str) -> str:
+    return operation_id.rstrip("0123456789")
+
+
 def _call(operation: Operation, digest: bytes) -> _Call:
-    return operation.id.rstrip("0123456789"), digest
+    return _name(operation.id), digest
 
 
 def _of_input(packed: pb.Payloads, *target: str) -> bytes:
@@ -59,12 +64,27 @@ class Order:
         # Of the occurrences that differ from their records: what the history has, with its event, and what the code asks for.
         self.lost: dict[_Call, tuple[int, str]] = {}
         self.gained: dict[_Call, str] = {}
+        # The events of those occurrences by their ids. 0: it has acted with the arguments that the code gives now.
+        self.differing: dict[str, int] = {}
+        self.repeated: set[str] = set()
 
     def compare(self, operation: Operation, event: pb.HistoryEvent) -> None:
         recorded, asked = _recorded(operation, event), _asked(operation)
         if isinstance(operation, Step):
             operation.has_other_arguments = recorded not in (b"", asked)
+        if recorded not in (b"", asked):
+            self.differing.setdefault(operation.id, event.event_id)
+        self.count(operation)
         self.note(operation, event.event_id, recorded, asked)
+
+    def compare_result(self, step: Step, event_id: int, recorded: bytes) -> None:
+        self.differing[step.id] = 0 if recorded == step.digest else event_id
+        self.count(step)
+        self.note(step, event_id, recorded, step.digest)
+
+    def count(self, operation: Operation) -> None:
+        if operation.id != (name := _name(operation.id)) + "1":
+            self.repeated.add(name)
 
     def note(self, operation: Operation, event_id: int, recorded: bytes, asked: bytes) -> None:
         if recorded and recorded != asked:
@@ -80,6 +100,18 @@ class Order:
             for operation in run.unsent.values():
                 if not isinstance(operation, Timer):
                     self.check(_call(operation, _asked(operation)), operation.id)
+                    self.count(operation)
+            if not run.allows_new_arguments:
+                self.check_repeated()
+
+    def check_repeated(self) -> None:
+        for operation_id, event_id in self.differing.items():
+            if event_id and _name(operation_id) in self.repeated:
+                raise Mismatch(
+                    f"[TMPRL1100] Event {event_id} records {operation_id} with other arguments than the function gives it now. "
+                    "Its name repeats, so it could get the result of another item, as in a loop over a set. Sort the items, or "
+                    "restore the former code. If each call still means the same item, begin the function with ctx.allow_new_arguments()"
+                )
 
     def check(self, call: _Call, operation_id: str) -> None:
         if call in self.lost:

@@ -59,6 +59,7 @@ class RunState(RunLoop):
     rules = FORMAT_1
     header: pb.Header | None = None
     is_replaying = False
+    allows_new_arguments = False
     # The server's advice to continue as new: in the last workflow task that has started, and as the code sees it.
     is_long = seems_long = False
     # A copy only answers queries and supplies the bodies of steps.

@@ -93,6 +93,10 @@ extension ExecutionState {
             // No description says that an attempt is overdue. Its deadline marks it again after an import.
             var unmarked = one
             unmarked.overdueIndex = 0
+            // A token and an absence are those of one cluster.
+            pause?.lapsedIndex = 0
+            unmarked.leaseEndMilliseconds = 0
+            unmarked.timeoutEndMilliseconds = 0
             return [
                 one.id, one.eventID, one.attempt, options.encoded(), one.scheduledMilliseconds, one.attemptMilliseconds,
                 one.isStarted ? unmarked.dueMilliseconds : nil, one.heartbeatDetails, one.lastFailure,

@@ -32,6 +32,16 @@ class Model(pydantic.BaseModel):
     number: int
 
 
+class Slotted:
+    """Has what the library attrs gives its classes."""
+
+    __slots__ = ("number",)
+    __attrs_attrs__ = (SimpleNamespace(name="number", repr=True),)
+
+    def __init__(self, number):
+        self.number = number
+
+
 def refund(*_, **__): ...
 
 
@@ -54,6 +64,7 @@ CALLS = {
     "plain": lambda ctx, n, _: ctx.step(refund, object(), n),
     "keyword": lambda ctx, n, _: ctx.step(refund, order={"id": uuid.UUID(int=n)}),
     "model": lambda ctx, n, _: ctx.step(refund, [Model(number=n)]),
+    "attrs": lambda ctx, n, _: ctx.step(refund, Slotted(n)),
     "object": lambda ctx, n, _: ctx.step(refund, SimpleNamespace(id=n)),
     "set": lambda ctx, n, _: ctx.step(refund, {n, "a"}),
     "large": lambda ctx, n, _: ctx.step(refund, CYCLE, 1 << 20_000, "\ud800" * 9_999 + str(n)),

@@ -59,7 +59,8 @@ def _reader(kind: Any) -> Callable[[Any], Iterable[object]]:
         return list.__iter__ if issubclass(kind, list) else tuple.__iter__
     if kind is set or kind is frozenset:
         return _of_set
-    fields = {one.name: one for one in dataclasses.fields(kind)} if dataclasses.is_dataclass(kind) else getattr(kind, "model_fields", {})
+    declared = dataclasses.fields(kind) if dataclasses.is_dataclass(kind) else getattr(kind, "__attrs_attrs__", ())
+    fields = {one.name: one for one in declared} or getattr(kind, "model_fields", {})
     # A field that is hidden from `repr` may be a secret.
     return functools.partial(_attributes, [name for name, one in fields.items() if one.repr] if fields else ["id"])
 

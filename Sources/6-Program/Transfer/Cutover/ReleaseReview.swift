@@ -4,7 +4,7 @@ import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
-/// The last look at the fenced runs. It keeps those held, with their families, that a release would fail or run beside another.
+/// Checks the fenced runs before their release. A run that would fail or overlap another stays held, with its parent and children.
 ///
 /// The survey can only predict: the pause may last longer than expected, and a backfill can look like a schedule's own backlog.
 struct ReleaseReview {

@@ -5,7 +5,7 @@ import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 /// Draws the options of samples. No two fields get the same value, so a server that mixes them up is found out.
-/// Whatever is drawn, a sample comes to rest within seconds without any further call.
+/// With any random options, a sample ends or becomes idle within seconds, without any further call.
 final class RandomOptions {
     /// No rate or version of the plan applies to the activities on this queue.
     static let queue = "samples"

@@ -15,8 +15,7 @@ final class RunDeadlines {
     private let dispatcher: TaskDispatcher
     private(set) var inFlightCount = 0
     private var timeToldAt: Nanoseconds
-    /// Those of this leader's entries that may still be applied.
-    private var proposedPresences: [Presence] = []
+    private var proposedPresences = ProposedPresences()
 
     init(_ group: any Group, _ machine: EngineMachine, _ runs: Runs, _ dispatcher: TaskDispatcher) {
         self.group = group
@@ -52,11 +51,13 @@ final class RunDeadlines {
         // The entries of former leaders may excuse nothing.
         let ledMilliseconds = Int64((group.node.clock.now - group.leadingSince) / 1_000_000)
         let inherited = Presence(untilMilliseconds: current.untilMilliseconds - ledMilliseconds)
-        return ([current, inherited] + proposedPresences).allSatisfy { run.activities.onlyRenewsLease(of: token, $0) }
+        return ([current, inherited] + proposedPresences.all).allSatisfy {
+            run.activities.onlyRenewsLease(of: token, $0)
+        }
     }
 
     func advanceDueRuns() {
-        if !proposedPresences.isEmpty, !group.isLeader { proposedPresences = [] }
+        if !group.isLeader { proposedPresences.removeAll() }
         guard inFlightCount == 0, group.isLeader else { return }
         let engine = machine.engine
         // No run has the index 0: the command only brings the time.
@@ -97,14 +98,10 @@ final class RunDeadlines {
         inFlightCount += 1
         let advance = { [self] (former: FormerRun?) in
             let presence = group.presence(machine.engine.rules)
-            if let presence, group.takesCommands,
-                presence.untilMilliseconds != proposedPresences.last?.untilMilliseconds
-            {
-                proposedPresences.append(presence)
-            }
+            if let presence, group.takesCommands { proposedPresences.add(presence) }
             dispatcher.propose(.advance(run: run, former: former, presence: presence)) { [self] result in
                 inFlightCount -= 1
-                if inFlightCount == 0, case .success = result { proposedPresences.removeAll(keepingCapacity: true) }
+                if inFlightCount == 0, case .success = result { proposedPresences.removeAll() }
                 // The rest need not wait for the next tick.
                 if case .success(.done) = result { advanceDueRuns() }
             }

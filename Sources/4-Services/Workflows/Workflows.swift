@@ -33,7 +33,7 @@ package final class Workflows: GroupService {
     package private(set) weak var router: Router?
     package private(set) lazy var weakTarget = WeakTarget(self)
     /// Decides by the worker's deployment options whether a poll may enter its queue, and calls `poll` when it may.
-    package var admitPoll:
+    package var joinVersion:
         (Poller, Temporal.TaskQueueType, _ options: [UInt8], _ namespace: String, _ poll: @escaping () -> Void) -> Void =
             { $4() }
 
@@ -177,6 +177,16 @@ package final class Workflows: GroupService {
         guard group.leader != .none, let router else { return completion(nil) }
         let timeout = Nanoseconds.milliseconds(node.limits.node.surveyMilliseconds)
         router.call(GetPollersRequest(detailedNamespace: namespace), timeout: timeout) { completion(try? $0.get()) }
+    }
+
+    /// Each poll of a worker enters here. Calls `poll` when it may go to its queue.
+    package func admitPoll(
+        _ poller: Poller, _ type: Temporal.TaskQueueType, _ options: [UInt8], _ namespace: String,
+        poll: @escaping () -> Void
+    ) {
+        // The end of a write can win an election between two turns, and the router sees that at once.
+        dispatcher.followLeader()
+        joinVersion(poller, type, options, namespace, poll)
     }
 
     /// Answers the poll and returns true if its worker has shut down.

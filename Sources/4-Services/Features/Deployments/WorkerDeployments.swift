@@ -33,7 +33,7 @@ package final class WorkerDeployments: Feature {
 
     package static func start(in workflows: Workflows, _ router: Router) {
         DeploymentCalls(workflows: workflows).register(on: router)
-        workflows.admitPoll = { [unowned workflows] in workflows.join($0, $1, $2, in: $3, then: $4) }
+        workflows.joinVersion = { [unowned workflows] in workflows.join($0, $1, $2, in: $3, then: $4) }
     }
 
     package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {

@@ -153,7 +153,7 @@ final class GroupBackups {
             groups: downloads.map {
                 writer.view($0, file: BackupManifest.path(of: $0.group ?? .firstWorkflows, in: folder))
             })
-        client.report(view, "✓ \(folder): \(view.byteCount) bytes, \(parts.count) groups at one time")
+        client.report(view, "✓ \(folder): \(view.byteCount) bytes, \(counted(parts.count, "group")) at one time")
         for download in downloads where client.options.output != .json { Console.out("  \(writer.summary(download))") }
     }
 }

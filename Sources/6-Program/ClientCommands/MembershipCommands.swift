@@ -72,7 +72,7 @@ extension ClusterCommands {
             guard found.isLeaders else { return part }
             if !replica.isRecentlyActive { return "\(part), silent" }
             let missing = view.lastIndex.rawValue - min(view.lastIndex.rawValue, replica.matchIndex.rawValue)
-            return missing == 0 ? part : "\(part), \(missing) entries behind"
+            return missing == 0 ? part : "\(part), \(counted(missing, "entry", plural: "entries")) behind"
         }
     }
 

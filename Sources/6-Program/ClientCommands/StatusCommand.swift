@@ -100,11 +100,13 @@ package struct StatusCommand: ClientCommand {
             Console.show("  • The leader is new, and still learns about workers. Queues without one show within 70 s.")
         }
         for problem in overview.problems { show(problem, advice[[problem.namespace, problem.query]], now) }
-        if overview.omittedProblemCount > 0 { Console.out("\nand \(overview.omittedProblemCount) smaller problems") }
+        if overview.omittedProblemCount > 0 {
+            Console.out("\nand \(counted(overview.omittedProblemCount, "smaller problem"))")
+        }
         if !overview.failures.isEmpty { Console.out("\nFailed workflows:") }
         for group in overview.failures { show(group, advice[[group.namespace, group.query]], now) }
         if overview.omittedFailureCount > 0 {
-            Console.out("\nand \(overview.omittedFailureCount) more groups of failures")
+            Console.out("\nand \(counted(overview.omittedFailureCount, "more group")) of failures")
         }
         guard !overview.waiting.isEmpty else { return }
         let counts = overview.waiting.map { "\($0.count) \($0.reason.plural)" }.joined(separator: ", ")

@@ -21,7 +21,7 @@ extension ClusterCommands {
             while left != 0 {
                 let answer = try await progress(client)
                 left = answer.left
-                if answer.left > 0 { Console.error("\(answer.left) workflows left") }
+                if answer.left > 0 { Console.error("\(counted(answer.left, "workflow")) left") }
             }
             client.report(["left": UInt64(0)], "✓ all workflows are in the present format")
         }

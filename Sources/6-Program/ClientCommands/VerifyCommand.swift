@@ -142,7 +142,9 @@ extension ClusterCommands {
             for same in groups where options.output != .json && same.differenceCount == 0 && same.unverified.isEmpty {
                 let state = same.group.map { "the state of group \($0)" } ?? "the state"
                 let nodes = same.nodeIDs.map(String.init).joined(separator: ", ")
-                Console.out("✓ \(state) is the same on nodes \(nodes): \(same.runCount) runs up to entry \(same.index)")
+                Console.out(
+                    "✓ \(state) is the same on nodes \(nodes): \(counted(same.runCount, "run")) up to entry \(same.index)"
+                )
             }
             if options.output == .json {
                 Console.json(found)

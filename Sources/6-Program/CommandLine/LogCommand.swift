@@ -45,8 +45,8 @@ struct LogCommand: NamedCommand {
                 }
                 Console.out("✓ \(log) is whole")
                 Console.out(
-                    "  \(report.segmentCount) segments, \(report.batchCount) batches, \(report.recordCount) records, "
-                        + "\(report.entryCount) entries, \(report.byteCount) bytes")
+                    "  \(counted(report.segmentCount, "segment")), \(counted(report.batchCount, "batch", plural: "batches")), \(counted(report.recordCount, "record")), "
+                        + "\(counted(report.entryCount, "entry", plural: "entries")), \(report.byteCount) bytes")
                 if let torn = report.torn {
                     Console.out(
                         "  a write was cut short at bytes \(torn.from) to \(torn.to) of \(torn.file): "

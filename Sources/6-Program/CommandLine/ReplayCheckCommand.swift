@@ -36,7 +36,7 @@ extension WorkflowCommand {
             show(report)
             guard report.divergences.isEmpty else {
                 throw ClientFailure(
-                    "\(report.divergences.count) of \(report.checkedCount) running workflows cannot continue with this program"
+                    "\(report.divergences.count) of \(counted(report.checkedCount, "running workflow")) cannot continue with this program"
                 )
             }
         }
@@ -45,7 +45,7 @@ extension WorkflowCommand {
             guard options.output == .table else { return Console.json(ReplayView(report)) }
             for divergence in report.divergences { Console.show("✗ \(divergence)") }
             if report.divergences.isEmpty {
-                Console.show("✓ \(report.checkedCount) running workflows can continue with this program")
+                Console.show("✓ \(counted(report.checkedCount, "running workflow")) can continue with this program")
             }
         }
     }

@@ -38,7 +38,7 @@ struct RestoreCommand: ProgramCommand {
             let new = outcome.identity
             Console.out(
                 "✓ \(dataDirectory) is \(options.title(of: new, in: outcome.membership)), with "
-                    + "\(outcome.counts.runs) runs and \(outcome.counts.variables) variables of cluster "
+                    + "\(counted(outcome.counts.runs, "run")) and \(counted(outcome.counts.variables, "variable")) of cluster "
                     + outcome.info.clusterID)
             if pauseSchedules {
                 Console.out("  Schedules paused: \(pausedCount). Let each continue with: raftoral schedule unpause ID")

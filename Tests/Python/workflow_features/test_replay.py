@@ -29,11 +29,11 @@ def test_running_workflows_are_checked(processes, order):
     start = ["workflow", "start", "--type", "fibonacci", "--id", "f", "--address", node.address]
     assert processes.run(*start, "--input", '{"n": 50, "stepDelayMilliseconds": 600000}')[0] == 0
     code, out, _ = processes.run("workflow", "replay-check", "--address", node.address)
-    assert (code, out) == (0, "✓ 1 running workflows can continue with this program\n")
+    assert (code, out) == (0, "✓ 1 running workflow can continue with this program\n")
 
     code, out, err = processes.run("workflow", "replay-check", "--address", order.address)
     assert (code, out) == (1, '✗ order (BuyOrder v1): workflow "BuyOrder" version 1 is not registered\n')
-    assert err == "✗ 1 of 1 running workflows cannot continue with this program\n"
+    assert err == "✗ 1 of 1 running workflow cannot continue with this program\n"
     code, out, _ = processes.run("workflow", "replay-check", "--address", order.address, "--output", "json")
     assert [found["workflowID"] for found in json.loads(out)["divergences"]] == ["order"]
 

@@ -33,7 +33,9 @@ package struct StepCommand: NamedCommand {
             }
             client.list("steps", found.steps, PausedStepView.header, row: \.row)
             if found.isCut {
-                Console.error("More than \(limit) workflows have paused steps. Raise --limit to see them.")
+                Console.error(
+                    "More than \(counted(limit, "workflow has", plural: "workflows have")) paused steps. Raise --limit to see them."
+                )
             }
         }
     }

@@ -105,5 +105,7 @@ private struct JobView: Encodable {
         (completed, failed) = (answer.completeOperationCount, answer.failureOperationCount)
     }
 
-    var line: String { "batch job \(job): \(state); \(completed) of \(total) runs done, \(failed) failed; \(reason)" }
+    var line: String {
+        "batch job \(job): \(state); \(completed) of \(counted(total, "run")) done, \(failed) failed; \(reason)"
+    }
 }

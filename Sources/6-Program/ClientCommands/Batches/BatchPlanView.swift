@@ -33,7 +33,8 @@ struct BatchPlanView: Encodable {
     var lines: [String] {
         guard !plans.isEmpty else { return [] }
         let sample =
-            UInt64(plans.count) < count ? "the first \(plans.count) runs (\(count) match)" : "\(plans.count) runs"
+            UInt64(plans.count) < count
+            ? "the first \(counted(plans.count, "run")) (\(count) match)" : "\(counted(plans.count, "run"))"
         var lines = [
             "\(repairableCount) of \(sample) can be \(resetTo == nil ? "retried from the failed step" : "reset")."
         ]

@@ -273,7 +273,7 @@ extension ClusterClient {
     }
 }
 
-private func endedRuns(_ count: Int64) -> String { count == 1 ? "1 ended run" : "\(count) ended runs" }
+private func endedRuns(_ count: Int64) -> String { counted(count, "ended run") }
 
 private struct NamespaceView: Encodable {
     var name, id, state, retention, description, email: String

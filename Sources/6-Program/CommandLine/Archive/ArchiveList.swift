@@ -124,7 +124,9 @@ extension ArchiveCommand {
                 Console.out("It is sealed after entry \(view.newest.index). Cluster \(id) continues.")
             }
             guard let byteCount = view.imageByteCount, let entryCount = view.entryCount else { return }
-            Console.out("The newest state is an image of \(byteCount) bytes and \(entryCount) entries.")
+            Console.out(
+                "The newest state is an image of \(byteCount) bytes and \(counted(entryCount, "entry", plural: "entries"))."
+            )
             guard let seconds = view.readSeconds else {
                 return Console.out("Some of that cannot be read: run 'raftoral archive verify'.")
             }

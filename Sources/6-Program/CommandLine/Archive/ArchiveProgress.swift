@@ -24,7 +24,9 @@ final class ArchiveProgress {
     }
 
     func reach(_ point: ArchivePoint) {
-        let left = lastIndex.map { ", \($0.rawValue - min($0, point.index).rawValue) entries are left" }
+        let left = lastIndex.map {
+            ", \(counted($0.rawValue - min($0, point.index).rawValue, "entry is", plural: "entries are")) left"
+        }
         show("the log is read up to \(point)\(left ?? "")")
     }
 

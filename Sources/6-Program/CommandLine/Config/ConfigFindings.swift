@@ -31,7 +31,7 @@ struct ConfigFindings: Encodable {
         for text in mistakes { Console.show("✗ \(text)") }
         for text in warnings { Console.show("! \(text)") }
         let subjects = ((scope == .node ? ["the node's settings"] : []) + files).joined(separator: ", ")
-        let count = mistakes.count == 1 ? "1 mistake" : "\(mistakes.count) mistakes"
+        let count = counted(mistakes.count, "mistake")
         Console.show(isValid ? "✓ No mistake in \(subjects)." : "\(count).")
     }
 }

@@ -1,3 +1,4 @@
+import Glibc
 import Raftoral
 import RaftoralArguments
 import RaftoralBase
@@ -25,6 +26,13 @@ struct RestoreCommand: ProgramCommand {
 
     func run() throws {
         try OfflineCommand.run { loop throws(NodeError) in
+            if access(from, F_OK) != 0, errno == ENOENT || errno == ENOTDIR {
+                return """
+                    Cannot restore \(from): no such file or directory.
+                      • Set --from to a local file or folder that 'raftoral backup' wrote.
+                      • To restore from an archive, first run 'raftoral archive extract'.
+                    """
+            }
             var pausedCount = 0
             let refounding = try options.connect(on: loop)
             defer { refounding?.close() }

@@ -151,6 +151,9 @@ def test_what_cannot_be_restored(processes):
     flags = ("--data-dir", "restored", "--address", "127.0.0.1:1")
     content = (processes.directory / "b.sqlite").read_bytes()
     assert len(content) % 4096 == 0
+    code, _, err = processes.run("restore", "--from", "missing", *flags)
+    assert code == 1 and "Cannot restore missing: no such file" in err and "Set --from to" in err
+    assert not (processes.directory / "restored").exists()
 
     def refused(name, bytes_):
         (processes.directory / name).write_bytes(bytes_)

@@ -66,6 +66,11 @@ package enum ClusterCommands {
         ) -> [String] {
             let replica = group.replicas.first { $0.nodeID == member.nodeID }
             let mine = own?.groups.first { $0.groupID == group.groupID }
+            // The asked node knows no replicas of another group that has no leader.
+            let replicas = group.replicas.isEmpty ? mine?.replicas ?? [] : group.replicas
+            let membership = replicas.first { $0.nodeID == member.nodeID }.map {
+                $0.isVoter ? "voter" : member.isNonVoter ? "non-voter" : "learner"
+            }
             let contact =
                 switch replica?.lastContactMilliseconds {
                 case nil, -1: "-"
@@ -75,7 +80,7 @@ package enum ClusterCommands {
             return [
                 "\(member.nodeID)", member.address, "\(group.groupID)",
                 mine.map { $0.role.title } ?? "no answer",
-                replica.map { $0.isVoter ? "voter" : member.isNonVoter ? "non-voter" : "learner" } ?? "joining",
+                membership ?? (replicas.isEmpty ? "unknown" : "joining"),
                 contact,
                 mine.map { "\($0.term)" } ?? "-",
                 mine.map { "\($0.appliedIndex)" } ?? "-", mine?.appliedDigest ?? "-",

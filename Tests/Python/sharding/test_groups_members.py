@@ -134,6 +134,21 @@ def test_all_groups_survive_the_loss_of_a_zone(processes):
     groups.command("namespace", "create", "shop", "--group", 2)
 
 
+def test_the_voters_of_a_group_without_a_leader_are_not_shown_as_joining(processes):
+    groups = Groups(processes)
+    survivor, lost = groups[groups.add(count=2)]
+    wait_for("both nodes vote", lambda: [each.voter for each in survivor.group(2).replicas] == [True, True])
+    lost.end()
+
+    def is_shown(node, membership):
+        code, table, _ = groups.run("cluster", "status")
+        return code == 4 and any(row[1:3] == [node.address, "2"] and membership in row for row in map(str.split, table.splitlines()))
+
+    wait_for("the survivor is shown as a voter", lambda: is_shown(survivor, "voter"))
+    survivor.end()
+    wait_for("no node can tell who votes", lambda: is_shown(lost, "unknown"))
+
+
 def test_the_former_majority_of_a_recovered_group_stops_when_it_returns(processes):
     groups = Groups(processes, 3)
     survivor, *lost = groups[groups.add("shop", count=3)]

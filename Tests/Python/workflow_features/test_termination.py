@@ -68,3 +68,5 @@ def test_the_command_line_tells_a_run_something_and_asks_it_to_end(processes, cl
     request = pb.GetWorkflowResultRequest(workflow_id="polite")
     result = cluster[2].workflows.GetWorkflowResult(request, timeout=60)
     assert (result.status, result.failure) == (pb.CANCELLED, "changed her mind")
+    code, out, err = processes.run("workflow", "cancel", "polite", *address)
+    assert (code, out) == (0, "! polite had already ended (cancelled), so nothing was changed\n"), err

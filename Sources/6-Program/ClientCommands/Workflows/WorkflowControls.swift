@@ -15,12 +15,27 @@ extension WorkflowCommands {
         @Option(help: "Stored with the run.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let run = try await client.shortID(target.run, of: target.id, in: target.namespace)
+            let ended = try await endedRun(run, client)
             try await client.write(
                 CancelWorkflowRequest(
-                    workflowID: target.id,
-                    runID: try await client.shortID(target.run, of: target.id, in: target.namespace), reason: reason,
-                    namespace: target.namespace))
-            client.report(["workflowID": target.id], "✓ \(target.id) is asked to end")
+                    workflowID: target.id, runID: ended?.runID ?? run, reason: reason, namespace: target.namespace))
+            let notice = ended.map { "! \(target.id) had already ended (\($0.status)), so nothing was changed" }
+            client.report(["workflowID": target.id], notice ?? "✓ \(target.id) is asked to end")
+        }
+
+        /// The response to a cancellation does not say whether the run had ended.
+        private func endedRun(_ run: RunID?, _ client: ClusterClient) async throws(ClientFailure) -> WorkflowSummary? {
+            do throws(ClientFailure) {
+                let summary = try await client.describe(run?.description, of: target.id, in: target.namespace).summary
+                // The cancellation of a Swift run that has continued as new goes to its successor.
+                let isForwarded = summary.isContinued && summary.taskQueue.isEmpty
+                return summary.status == .running || isForwarded ? nil : summary
+            } catch {
+                // A description that is refused or too large must not prevent the cancellation.
+                if error.code == .unavailable || error.isTimeout { throw error }
+                return nil
+            }
         }
     }
 

@@ -44,7 +44,7 @@ let imports: KeyValuePairs = [
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Access ClusterClient ProtoJSON Engine Glibc",
     "6-Program/Arguments": "FoundationEssentials Glibc",
     "6-Program/ClientCommands":
-        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient ProtoJSON Engine Reactor Transfer Arguments FoundationEssentials Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient ProtoJSON Model Engine Reactor Transfer Arguments FoundationEssentials Glibc",
     "6-Program/CommandLine":
         "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Workflows Features Node Reactor ObjectStores Raftoral Transfer ClientCommands Arguments FoundationEssentials Glibc Synchronization",
     "7-Simulation/StorageTesting": "Storage",

@@ -58,6 +58,7 @@ def test_a_result_that_cannot_be_stored_or_delivered_starts_no_compensation(site
         assert words in await_pause(site, run, "UnstorableResult")
         query = f"WorkflowId = '{run.id}' AND RaftoralWaitReason = 'StepInDoubt'"
         wait_for("it may have acted", lambda run=run, query=query: site.player(run).call("CountWorkflowExecutions", query=query).count)
+    assert "ran, result not stored" in site.command("step", "list", "--workflow", run.id)
     assert site.effects() == ["ship"] * 4
 
 

@@ -56,8 +56,9 @@ export async function resultPayload(values, namespace) {
  * Whether the last attempt of a step may have acted, in a sentence.
  * @param {PausedStep} step
  */
-export function lastAttempt({ isSingleAttempt, isOutcomeUnknown }) {
+export function lastAttempt({ cause, isSingleAttempt, isOutcomeUnknown }) {
   const attempt = `Its ${isSingleAttempt ? "single" : "last"} attempt`;
+  if (cause === "UnstorableResult") return "The step ran, but its result could not be stored.";
   if (isOutcomeUnknown) return `${attempt} may have acted, or may still be running: it has ended without a report.`;
   return isSingleAttempt ? `${attempt} may have acted: the error may have come after the effect.` : `${attempt} has reported a failure.`;
 }

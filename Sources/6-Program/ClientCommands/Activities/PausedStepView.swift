@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralMessages
+import RaftoralModel
 import RaftoralTemporalMessages
 
 struct PausedStepView: Encodable {
@@ -27,13 +28,17 @@ struct PausedStepView: Encodable {
         deadlineMilliseconds = step.deadlineMilliseconds == 0 ? nil : step.deadlineMilliseconds
     }
 
+    private var lastAttempt: String {
+        if cause == StepPause.unstorableType { return "ran, result not stored" }
+        if isOutcomeUnknown { return "no report, may have acted" }
+        return isSingleAttempt ? "failed, may have acted" : "failed"
+    }
+
     var row: [String] {
-        let last =
-            isOutcomeUnknown ? "no report, may have acted" : isSingleAttempt ? "failed, may have acted" : "failed"
         let failure = [cause, failureMessage].filter { !$0.isEmpty }.joined(separator: ": ")
         return [
             workflowID, stepID, "\(pauseID)", CivilDate.text(seconds: pausedMilliseconds / 1_000), "\(attemptCount)",
-            last, shortened(failure, byteCountMax: 120),
+            lastAttempt, shortened(failure, byteCountMax: 120),
         ]
     }
 }

@@ -121,6 +121,9 @@ def test_a_hint_converts_as_it_says(value, hint, expected):
     (Stolen("a", 1), Approved | Declined, "Stolen, and comes back as Declined"), (cached_tree(), Tree, "value._cache"),
     ({"a": Declined("a")}, Any, "value.a is of the type Declined"), ({1: 1, "1": 2}, dict, "number of items"),
     (datetime(2001, 2, 3, tzinfo=Summer()), datetime, "time zone"), (Decimal("0.1"), float, "as float"), ("a", int, "refused by int"),
+    ([{"a": 1}], list[dict[int, int]], "the key 'a' of value[0] is refused by int"), ({"a": "b"}, dict[str, int], "value.a is refused"),
+    ({Decimal("0.1"): 1}, dict[float, int], "the key Decimal('0.1') of value is of the type Decimal"),
+    ({"a": 1}, Annotated[dict[int, int], Field(min_length=1)], "the key 'a' of value is refused"),
 ])  # fmt: skip
 def test_a_loss_is_refused_by_a_strict_app_and_logged_once_by_another(value, hint, words, caplog):
     with pytest.raises(Unstorable) as raised:

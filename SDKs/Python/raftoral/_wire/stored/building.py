@@ -10,7 +10,7 @@ from ..values import to_json
 from .fieldwise import each_validated, leniently_validated
 from .hints import Hint
 from .records import MISSING, Record, record_of
-from .shapes import Problem, ValidatorBug
+from .shapes import DictKey, Problem, ValidatorBug
 
 
 class Entries:
@@ -32,7 +32,12 @@ class Entries:
 def problem_of(error: Exception, hint: Hint) -> Problem:
     if isinstance(error, ValueError) and callable(errors := getattr(error, "errors", None)):
         first = errors()[0]
-        return Problem(f"is refused by {hint}: {first['msg']}", *first["loc"])
+        path = list(first["loc"])
+        # Pydantic puts this mark after a key that it refuses.
+        if "[key]" in path[1:]:
+            mark = path.index("[key]", 1)
+            path[mark - 1 : mark + 1] = [DictKey(path[mark - 1])]
+        return Problem(f"is refused by {hint}: {first['msg']}", *path)
     kind = Problem if isinstance(error, ValueError) else ValidatorBug
     return kind(f"makes {hint} raise {type(error).__name__}: {error}")
 

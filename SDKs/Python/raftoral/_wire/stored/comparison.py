@@ -13,7 +13,7 @@ from uuid import UUID
 
 from .hints import hint_of
 from .records import MISSING, Record, generic_origin, lineage, record_of
-from .shapes import ATOMS, NotStored, Problem, is_plain, unboxed
+from .shapes import ATOMS, DictKey, NotStored, Problem, is_plain, unboxed
 
 _NUMBERS = (int, float, Decimal)
 _BARE = (*_NUMBERS, str, bool)
@@ -73,7 +73,7 @@ def compare(value: Any, read: Any, converted: Container[object], is_strict: bool
         try:
             compare(part, read_part, converted, is_strict)
         except Problem as problem:
-            raise problem.within(key) from None
+            raise problem.within(DictKey(part) if key is DictKey else key) from None
 
 
 def _parts(value: Any, read: Any, converted: Container[object]) -> Iterable[tuple[object, Any, Any]]:
@@ -93,7 +93,7 @@ def _parts(value: Any, read: Any, converted: Container[object]) -> Iterable[tupl
         if isinstance(value, defaultdict) and value.default_factory is not read.default_factory:
             raise Problem("loses its default_factory")
         if isinstance(value, dict):
-            return [*zip(value, value, read, strict=True), *zip(value, value.values(), read.values(), strict=True)]
+            return [*zip(itertools.repeat(DictKey), value, read), *zip(value, value.values(), read.values(), strict=True)]
         if isinstance(read, set | frozenset):
             # NaN and converted items have no equal, so they are paired by their text.
             equals, texts = {item: item for item in read}, {str(item): item for item in read}

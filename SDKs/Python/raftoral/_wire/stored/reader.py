@@ -16,7 +16,7 @@ from .labels import labels_of, member_named
 from .normalizing import is_changed, with_zones
 from .records import CACHED_TYPE_COUNT_MAX, MISSING, lineage
 from .removals import REMEDY, retired
-from .shapes import BINARY, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, OtherClass, Problem, Shape, is_plain, spread
+from .shapes import BINARY, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, DictKey, OtherClass, Problem, Shape, is_plain, spread
 
 # The name of a stored class comes from outside.
 _CACHED_NAME_LENGTH_MAX = 500
@@ -74,14 +74,14 @@ class Reader:
         # By id: the instances whose class the shapes have decided.
         self.identified: dict[int, object] = {}
 
-    def part(self, key: object, data: Any, index: int, hint: Hint) -> Any:
+    def part(self, key: object, data: Any, index: int, hint: Hint, is_key: bool = False) -> Any:
         try:
             return self.read(data, index, hint)
         except Problem as problem:
             if self.keeps_unfit and not problem.forbids_guess:
                 self.conversion_count += 1
                 return Reader({"shapes": self.table}, True).read(data, index, ANY)
-            raise problem.within(key) from None
+            raise problem.within(DictKey(key) if is_key else key) from None
 
     def read(self, data: Any, index: int, hint: Hint) -> Any:
         if self.is_checked or not hint.constrained:
@@ -212,7 +212,7 @@ class Reader:
         kind, shapes, key_shapes, *factory = shape
         key_hint, items = hint_of(str) if hint.is_typed_dict else hint.part(0), {}
         for text, index, key_index in zip(data, spread(shapes, len(data)), spread(key_shapes, len(data)), strict=True):
-            key = self.part(text, text, key_index, key_hint)
+            key = self.part(text, text, key_index, key_hint, is_key=True)
             items[key] = self.part(text, data[text], index, hint.entry(key))
         if hint.is_typed_dict and (absent := hint.required_keys - items.keys()):
             raise Problem("is missing", min(absent))

@@ -104,6 +104,13 @@ def is_plain(value: Any) -> bool:
     return True
 
 
+class DictKey:
+    """In the path of a `Problem`: the key itself, not the item under it."""
+
+    def __init__(self, key: object) -> None:
+        self.key = key
+
+
 class Problem(Exception):
     """Something is wrong with a part of a value. Each container adds to the path. It quotes no value, because logs show it."""
 
@@ -119,8 +126,12 @@ class Problem(Exception):
         return self
 
     def __str__(self) -> str:
-        steps = (f".{key}" if isinstance(key, str) and key.isidentifier() else f"[{key!r}]" for key in self.path)
-        return f"value{''.join(steps)} {self.reason}"
+        subject = "value"
+        for depth, step in enumerate(self.path, 1):
+            if isinstance(step, DictKey):
+                return f"{'a part of ' if depth < len(self.path) else ''}the key {step.key!r} of {subject} {self.reason}"
+            subject += f".{step}" if isinstance(step, str) and step.isidentifier() else f"[{step!r}]"
+        return f"{subject} {self.reason}"
 
 
 class ValidatorBug(Problem):

@@ -4,7 +4,7 @@ import RaftoralMessages
 
 package struct ArchiveImageCommand: ClientCommand {
     package static let info = CommandInfo(
-        name: "image", summary: "Let the running cluster upload a new image, and wait for it.")
+        name: "image", summary: "Upload a new image (a full copy of the cluster's state), and wait for it.")
 
     @Include package var options: ClientOptions
     @Option(help: Help("Only this workflow group. Default: all groups.", valueName: "id")) var onlyGroup: UInt64?
@@ -14,15 +14,20 @@ package struct ArchiveImageCommand: ClientCommand {
         help: "Begin again after the archive has vanished. If a standby was promoted from it, two clusters will serve.")
     var archiveIsGone = false
     @Option(
-        help: .duration("How long to wait for the image. A number counts seconds."), transform: TimeSpan.waitSeconds)
+        help: .duration("How long to wait for the image. The default unit is seconds."), transform: TimeSpan.waitSeconds
+    )
     var uploadTimeout: UInt64 = 3_600
 
     package init() {}
 
     package func validate() throws {
         if acceptDamage, archiveIsGone { throw UsageError("Give either --accept-damage or --archive-is-gone.") }
-        if onlyGroup == 0 { throw UsageError("--only-group is the id of a workflow group, from 1.") }
-        if !(1...86_400).contains(uploadTimeout) { throw UsageError("--upload-timeout is from 1 to 86400 seconds.") }
+        if onlyGroup == 0 {
+            throw UsageError("--only-group must be at least 1. 'raftoral group list' shows the groups.")
+        }
+        if !(1...86_400).contains(uploadTimeout) {
+            throw UsageError("--upload-timeout must be from 1 to 86400 seconds.")
+        }
     }
 
     package func run(_ client: ClusterClient) async throws(ClientFailure) {

@@ -13,7 +13,7 @@ package struct BackupCommand: ClientCommand {
             The file has everything that the cluster had acknowledged before the command began. It comes from the first \
             node of --address that can make it. It is a SQLite database: sqlite3 FILE 'SELECT * FROM workflows' shows \
             Swift workflows. 'raftoral restore' makes a new cluster from it. With several workflow groups the backup is a folder \
-            with one such file for each group, all of one time.
+            with one such file for each group, all from the same point in time.
             """)
     @Include package var options: ClientOptions
     @Option(help: "The file or folder to write, or - for standard output.", completion: .file) var out: String
@@ -215,7 +215,7 @@ struct BackupWriter {
                 last = error
             }
         }
-        throw last ?? ClientFailure("no address is given")
+        throw last ?? ClientFailure("no address is given: set --address HOST:PORT")
     }
 
     func begin(_ request: BeginBackupRequest, by route: NodeRoute) async throws(ClientFailure) -> BackupDownload {

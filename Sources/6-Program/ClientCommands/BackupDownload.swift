@@ -34,7 +34,7 @@ final class BackupDownload {
         isComplete = begun.sendsHeadLast ? !piece.head.isEmpty : byteCount >= begun.byteCount
         let expected = begun.sendsHeadLast ? (byteCount, piece.totalChecksum) : (begun.byteCount, begun.checksum)
         guard !isComplete || (byteCount, checksum) == expected else {
-            throw ClientFailure("the backup that arrived is not the one that was made: try again")
+            throw ClientFailure("the downloaded backup does not match the one that the node made: try again")
         }
         if !isComplete { showProgress() }
         return piece

@@ -39,7 +39,7 @@ package struct ClientOptions: ArgumentGroup {
 
     package func validate() throws {
         guard (1...86_400).contains(timeout) else {
-            throw UsageError("--timeout is from 1 to 86400 seconds.")
+            throw UsageError("--timeout must be from 1 to 86400 seconds.")
         }
     }
 }

@@ -68,13 +68,13 @@ package struct ClientFailure: Error {
         let hint =
             switch status.code {
             case .unavailable where status.cause == .handshake && isCleartext:
-                "\n  • The node may take TLS only: give the file of its CA by --tls-ca, or --tls for the system's CAs."
+                "\n  • The node may require TLS: give its CA file with --tls-ca, or use --tls for the system's CAs."
             case .unavailable where status.cause == .handshake: "\n  • \(Self.aboutTLS)"
             case .unavailable where status.cause == .connection:
                 "\n  • Check that a node runs at \(address); --address names another one."
             case .unavailable where method != GetOverviewRequest.methodPath:
                 "\n  • 'raftoral status' shows the state of the cluster."
-            case .deadlineExceeded: "\n  • The node did not answer in time: try again, or raise --timeout."
+            case .deadlineExceeded: "\n  • The node did not respond in time: try again, or raise --timeout."
             case .notFound where status.cause == .unknownNamespace:
                 "\n  • 'raftoral namespace list' lists the namespaces."
             case .notFound: Self.whereToLook(after: method)
@@ -89,7 +89,7 @@ package struct ClientFailure: Error {
             case .unauthenticated:
                 "\n  • Give a bearer token by --token-file or RAFTORAL_TOKEN, or a certificate by --tls-cert."
                     + "\n  • With single sign-on, run 'raftoral login' with the same --address."
-            case .permissionDenied: "\n  • The node's --access-file has the roles of callers."
+            case .permissionDenied: "\n  • Check the caller's roles in the node's --access-file."
             default: ""
             }
         exit =

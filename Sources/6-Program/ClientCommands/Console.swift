@@ -82,7 +82,7 @@ package enum Console {
     }
 
     package static func json(_ value: some Encodable) {
-        guard let text = try? EmbeddedJSON.text(of: value) else { return error("cannot write the answer as JSON") }
+        guard let text = try? EmbeddedJSON.text(of: value) else { return error("cannot write the response as JSON") }
         // White space between the parts of what users gave as JSON. Within texts it is escaped already.
         out(text.escapingControls(keeping: ["\n", "\r", "\t"]))
     }

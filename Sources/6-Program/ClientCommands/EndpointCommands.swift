@@ -122,7 +122,7 @@ package struct EndpointCommand: NamedCommand {
     struct Delete: ClientCommand {
         static let info = CommandInfo(
             name: "delete", summary: "Delete an endpoint.",
-            details: "Its operations that no handler has started yet fail.")
+            details: "Operations on this endpoint fail if no handler has started them yet.")
 
         @Include var options: ClientOptions
         @Include var target: Name

@@ -124,7 +124,7 @@ final class GroupBackups {
     private func membership(with groups: [GroupID]) async throws(ClientFailure) -> MembershipState {
         let membership = try await writer.membership()
         if membership.workflowGroups == groups { return membership }
-        var failure = ClientFailure("the cluster has got another group meanwhile: try again", .unavailable)
+        var failure = ClientFailure("a group was added to the cluster during the backup: try again", .unavailable)
         failure.code = .aborted
         throw failure
     }

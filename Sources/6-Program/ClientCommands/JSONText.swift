@@ -39,7 +39,7 @@ struct JSONText: Sendable {
         guard let token else { return (offset - 1, "more than \(depthMax) levels of nesting") }
         var (rest, expected) = (bytes[offset...], token.rawValue)
         switch token {
-        case .escape: return (offset, "no such escape")
+        case .escape: return (offset, "an invalid escape sequence")
         case .closingQuote where rest.isEmpty: expected = "'\"'"
         case .closingQuote: return (offset, "a control character in a string has to be written as \\u00…")
         case .codeUnit: (rest, expected) = (rest.drop { $0.hexDigitValue != nil }, "a hexadecimal digit")
@@ -49,7 +49,7 @@ struct JSONText: Sendable {
         }
         guard let next = rest.first else { return (bytes.count, "it ends where \(expected) is expected") }
         if bytes[..<offset].last == UInt8(ascii: "0"), ("0"..."9").contains(Unicode.Scalar(next)) {
-            return (offset, "a number does not begin with 0")
+            return (offset, "a number must not begin with 0")
         }
         let found = next < 0x80 ? "'\(Unicode.Scalar(next))'" : "another character"
         return (rest.startIndex, "\(expected) is expected, not \(found)")

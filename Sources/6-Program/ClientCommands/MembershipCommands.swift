@@ -133,7 +133,7 @@ extension ClusterCommands {
 struct RemovalOptions: ArgumentGroup {
     @Option(
         help: .duration(
-            "How long to wait until every group works without the node, such as 5m. A number counts seconds, and 0 does not wait."
+            "How long to wait until every group works without the node, such as 5m. The default unit is seconds, and 0 does not wait."
         ), transform: TimeSpan.waitSeconds)
     var wait: UInt64 = 300
 
@@ -141,7 +141,7 @@ struct RemovalOptions: ArgumentGroup {
     var force = false
 
     func validate() throws {
-        guard wait <= 86_400 else { throw UsageError("--wait is up to 86400 seconds.") }
+        guard wait <= 86_400 else { throw UsageError("--wait must be at most 86400 seconds.") }
     }
 
     func remove(_ node: NodeID, _ client: ClusterClient, _ watch: MembershipWatch) async throws(ClientFailure) {

@@ -43,7 +43,7 @@ package struct OperationCommand: NamedCommand {
         @Option(help: "The maximum number of operations, up to 1000.") var limit: Int32 = 100
 
         func validate() throws {
-            guard (1...1_000).contains(limit) else { throw UsageError("--limit is from 1 to 1000.") }
+            guard (1...1_000).contains(limit) else { throw UsageError("--limit must be from 1 to 1000.") }
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {

@@ -44,7 +44,7 @@ package struct StatusCommand: ClientCommand {
             else { continue }
             guard own.members.contains(where: { $0.nodeID == asked }) else {
                 first.cluster.notes = [
-                    "Node \(node.nodeID) says that node \(asked) is no member. If it was removed, stop it: what it acknowledges is lost."
+                    "Node \(node.nodeID) says that node \(asked) is not a member. If it was removed, stop it: what it acknowledges is lost."
                 ]
                 return first
             }
@@ -97,7 +97,8 @@ package struct StatusCommand: ClientCommand {
             Console.show("\(health.symbol) \(overview.verdict)")
         }
         if overview.learnsAboutWorkers {
-            Console.show("  • The leader is new, and still learns about workers. Queues without one show within 70 s.")
+            Console.show(
+                "  • The leader is new, and is still discovering workers. Queues without a worker appear within 70 s.")
         }
         for problem in overview.problems { show(problem, advice[[problem.namespace, problem.query]], now) }
         if overview.omittedProblemCount > 0 {

@@ -12,9 +12,9 @@ package struct TokenCommand: NamedCommand {
     struct Create: ProgramCommand {
         static let info = CommandInfo(
             name: "create", summary: "Print a new token, and its line for the access file.",
-            details: "It calls no node. The token works once the line is in the --access-file of the nodes.")
+            details: "This command works offline. The token works once the line is in the --access-file of the nodes.")
 
-        @Argument(help: "Who gets the token. The logs of nodes name the caller by it.") var name = "caller"
+        @Argument(help: "The name of the token's holder, as the nodes log it.") var name = "caller"
         @Option(
             help:
                 "reader, application, operator, worker, backup or admin; ROLE:NAMESPACE for one namespace. May be repeated."
@@ -35,7 +35,7 @@ package struct TokenCommand: NamedCommand {
             where word.isEmpty || word != word.escapingControls()
                 || word.contains(where: { $0.isWhitespace || $0 == "#" })
             {
-                throw UsageError("A name or role is one word without #, not '\(word.escapingControls())'.")
+                throw UsageError("A name or role must be one word without #, not '\(word.escapingControls())'.")
             }
             do throws(AccessPolicy.Malformed) {
                 _ = try AccessPolicy(parsing: line(for: ""))
@@ -67,7 +67,9 @@ package struct TokenCommand: NamedCommand {
             let descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
             defer { if descriptor >= 0 { close(descriptor) } }
             if descriptor >= 0, Glibc.write(descriptor, bytes, bytes.count) == bytes.count { return }
-            Console.fail("cannot write \(path): \(String(cString: strerror(errno)))\n  • --save takes a new file.")
+            Console.fail(
+                "cannot write \(path): \(String(cString: strerror(errno)))\n  • --save needs a writable path that does not exist yet."
+            )
             if descriptor >= 0 { unlink(path) }
             throw ExitCode(ClientExit.failed.rawValue)
         }

@@ -28,7 +28,7 @@ package struct UICommand: ClientCommand {
     private func node(_ client: ClusterClient) async throws(ClientFailure) -> HostPort {
         let addresses = client.options.address.addresses
         if addresses.count == 1 { return addresses[0] }
-        var failure = ClientFailure("no address is given")
+        var failure = ClientFailure("no address is given: set --address HOST:PORT")
         for address in addresses {
             do throws(ClientFailure) {
                 _ = try await client.call(ClusterStatusRequest(), at: address, timeout: min(2, options.timeout))

@@ -41,7 +41,7 @@ struct ArchiveOptions: ArgumentGroup {
     func brokenRules() -> [String] {
         var broken: [String] = []
         if archive == nil, archiveKeyFile != nil || archivePlain || archiveKeep != nil || archiveLagMax != nil {
-            broken.append("The flags of an archive need --archive: give s3://BUCKET/PREFIX or a folder.")
+            broken.append("The archive flags need --archive: give s3://BUCKET/PREFIX or a folder.")
         }
         if let problem = configuration?.problem { broken.append(problem) }
         return broken

@@ -37,21 +37,24 @@ struct DevOptions: ArgumentGroup {
         "--address -a", help: "Where to listen: HOST:PORT. Default: 127.0.0.1:7233.", transform: HostPort.argument)
     var address: HostPort?
 
-    @Option(help: "Only the host of --address.")
+    @Option(help: "The host to listen on, as an alternative to --address.")
     var ip: String?
 
-    @Option("--port -p", help: "Only the port of --address; 0 takes a free one.")
+    @Option("--port -p", help: "The port to listen on, as an alternative to --address; 0 picks a free one.")
     var port: UInt16?
 
-    @Option(help: "The number of nodes, up to 5. Several are processes at consecutive ports, which you may kill.")
+    @Option(
+        help:
+            "The number of nodes, up to 5. Several nodes run as separate processes on consecutive ports, so you can test failover."
+    )
     var nodes = 1
 
-    @Option(help: "A folder for the data, with which a later start continues. Default: everything is in memory.")
+    @Option(help: "A folder that keeps the data across restarts. Default: everything is in memory.")
     var dataDir: String?
 
     @Option(
         "-f --db-filename",
-        help: "As --data-dir. If it names a file, the folder is FILE.raftoral beside it.")
+        help: "The same as --data-dir. If it names a file, the folder is FILE.raftoral beside it.")
     var dbFilename: String?
 
     @Option("--namespace -n", help: "A namespace to register besides 'default'. May be repeated.")
@@ -63,7 +66,7 @@ struct DevOptions: ArgumentGroup {
     @Option(help: "Where to serve metrics, health and state over HTTP/1.1: HOST:PORT.", transform: HostPort.argument)
     var adminAddress: HostPort?
 
-    @Option(help: "As --admin-address, on the host of --address.")
+    @Option(help: "Like --admin-address, but only a port on the host of --address.")
     var metricsPort: UInt16?
 
     @Include var resources: ResourceOptions
@@ -104,19 +107,19 @@ struct DevOptions: ArgumentGroup {
     }
 
     private func addresses() throws -> [HostPort] {
-        guard (1...5).contains(nodes) else { throw UsageError("--nodes is from 1 to 5.") }
+        guard (1...5).contains(nodes) else { throw UsageError("--nodes must be from 1 to 5.") }
         let first = try listenAddress()
         guard nodes > 1 else { return [first] }
         guard namespace.isEmpty, searchAttribute.isEmpty, adminAddress == nil, metricsPort == nil, !headless else {
             throw UsageError(
                 "--namespace, --search-attribute, --admin-address, --metrics-port and --headless are for one node: "
-                    + "leave them out, or --nodes.")
+                    + "omit either them or --nodes.")
         }
         guard audit.auditLog != "-" else {
             throw UsageError("With --nodes, give --audit-log a file: all nodes append to it.")
         }
         guard (1...65_536 - nodes).contains(Int(first.port)) else {
-            throw UsageError("With --nodes \(nodes), the port is from 1 to \(65_536 - nodes).")
+            throw UsageError("With --nodes \(nodes), the port must be from 1 to \(65_536 - nodes).")
         }
         return (0..<UInt16(nodes)).map { HostPort(host: first.host, port: first.port + $0) }
     }
@@ -126,7 +129,7 @@ struct DevOptions: ArgumentGroup {
         if dataDir != nil, dbFilename != nil { throw UsageError("Give --data-dir or --db-filename.") }
         if adminAddress != nil, metricsPort != nil { throw UsageError("Give --admin-address or --metrics-port.") }
         guard let format = LogFormat(argument: logFormat.lowercased() == "pretty" ? "text" : logFormat) else {
-            throw UsageError("--log-format is text, pretty or json, not '\(logFormat)'.")
+            throw UsageError("--log-format must be text, pretty or json, not '\(logFormat)'.")
         }
         let address = try listenAddress()
         let folder = folder
@@ -175,7 +178,7 @@ struct DevOptions: ArgumentGroup {
     static func level(named name: String) throws -> RaftoralLogger.Level {
         guard let level = try? RaftoralLogger.Level.argument(name) else {
             throw UsageError(
-                "--log-level is trace, debug, info, notice, warn, error, critical or never, not '\(name)'.")
+                "--log-level must be trace, debug, info, notice, warn, error, critical or never, not '\(name)'.")
         }
         return level
     }
@@ -186,7 +189,7 @@ struct DevOptions: ArgumentGroup {
             let parts = text.split(separator: "=", maxSplits: 1).map(String.init)
             guard parts.count == 2, settings.addSearchAttribute(parts[0], type: parts[1]) else {
                 let types = DevelopmentSettings.typeNames.joined(separator: ", ")
-                throw UsageError("--search-attribute is NAME=TYPE, not '\(text)'. The types are \(types).")
+                throw UsageError("--search-attribute must be NAME=TYPE, not '\(text)'. The types are \(types).")
             }
         }
         return settings

@@ -10,7 +10,7 @@ struct HTTPOptions: ArgumentGroup {
 
     @Option(
         help: """
-            A further name under which browsers and HTTP clients reach the node, such as that of a proxy: HOST or \
+            An additional name under which browsers and HTTP clients reach the node, such as that of a proxy: HOST or \
             HOST:PORT. May be repeated.
             """)
     var httpHost: [String] = []
@@ -50,7 +50,7 @@ struct HTTPOptions: ArgumentGroup {
     func brokenRules() -> [String] {
         var broken: [String] = []
         for name in httpHost where name.contains("*") || (HostPort(name) ?? HostPort(name + ":0")) == nil {
-            broken.append("--http-host is HOST or HOST:PORT, without a scheme, path or *, not '\(name)'.")
+            broken.append("--http-host must be HOST or HOST:PORT, without a scheme, path or *, not '\(name)'.")
         }
         return broken
     }

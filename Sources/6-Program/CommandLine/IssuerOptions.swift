@@ -10,7 +10,7 @@ struct IssuerOptions: ArgumentGroup {
     )
     var oidcIssuer: String?
 
-    @Option(help: "The audience that JWTs must have. May be repeated: one of them.")
+    @Option(help: "The audience that JWTs must have. If repeated, any one of them is accepted.")
     var oidcAudience: [String] = []
 
     @Option(
@@ -28,7 +28,7 @@ struct IssuerOptions: ArgumentGroup {
         help: "The claim with the groups that the access file names. Claims may be paths, such as realm_access.roles.")
     var oidcGroupsClaim = JWTSettings().groupsClaim
 
-    @Option(help: "The provider's client as which the web UI and 'raftoral login' sign people in.")
+    @Option(help: "The OAuth client id that the web UI and 'raftoral login' use for sign-in.")
     var oidcClientID: String?
 
     @Option(help: "File with the secret of --oidc-client-id, if it has one.", completion: .file)
@@ -43,7 +43,8 @@ struct IssuerOptions: ArgumentGroup {
     @Option(help: "The claim that names a caller in histories and logs. Choose one that people cannot change.")
     var oidcNameClaim = JWTSettings().nameClaim
 
-    @Option(help: "A further parameter of sign-ins, as NAME=VALUE. An empty value removes one. May be repeated.")
+    @Option(
+        help: "An extra parameter for sign-in requests, as NAME=VALUE. An empty value removes one. May be repeated.")
     var oidcParameter: [String] = []
 
     @Option(

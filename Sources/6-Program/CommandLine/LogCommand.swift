@@ -52,7 +52,7 @@ struct LogCommand: NamedCommand {
                         "  a write was cut short at bytes \(torn.from) to \(torn.to) of \(torn.file): "
                             + "it was never acknowledged, and the next start removes it")
                 } else if report.isClosed {
-                    Console.out("  the node was stopped in order")
+                    Console.out("  the node was shut down cleanly")
                 }
             }
             guard let problem else { return }

@@ -32,7 +32,7 @@ struct NodeOptions: ArgumentGroup {
     var advertiseAddress: HostPort?
 
     @Option(
-        help: "What fails together with this node, such as a rack. Voters are spread over zones. Default: its host.")
+        help: "The node's failure domain, such as a rack. Voters are spread over zones. Default: its host.")
     var zone: String?
 
     @Option(
@@ -74,7 +74,7 @@ struct NodeOptions: ArgumentGroup {
         if let mistake = http.codecMistake { broken.append(mistake) }
         if let zone, let problem = NodeConfiguration.problem(withZone: zone) { broken.append(problem) }
         if clientAddress == address, address.port != 0 {
-            broken.append("--client-address is a second port: give it another one than --address.")
+            broken.append("--client-address is a second port: it must differ from --address.")
         }
         return broken
     }

@@ -61,7 +61,7 @@ struct RaftoralCommand: NamedCommand {
               -a, --address HOST:PORT   where to listen (also --listen)
               -b, --bootstrap           start a new cluster
               -p, --peers A,B           join the cluster of these nodes
-              --bootstrap-expect N      join --peers, or found a cluster with them
+              --bootstrap-expect N      join --peers, or form a cluster with them
               -n, --node-id N           the node's id, instead of an assigned one
               --data-dir PATH           where the node keeps its data
               --config FILE             a file with a line NAME = VALUE for each flag

@@ -51,7 +51,8 @@ struct MemorySize: CustomStringConvertible {
         else { throw UsageError("write a number and a unit, such as 512MiB or 2GiB") }
         guard (Double(Limits.memoryByteCountMin)...Double(byteCountMax)).contains(value) else {
             throw UsageError(
-                "the memory is from \(Self(byteCount: Limits.memoryByteCountMin)) to \(Self(byteCount: byteCountMax))")
+                "the memory limit must be from \(Self(byteCount: Limits.memoryByteCountMin)) to \(Self(byteCount: byteCountMax))"
+            )
         }
         return MemorySize(byteCount: Int(value))
     }

@@ -28,12 +28,12 @@ struct PeerSecurityOptions: ArgumentGroup {
     @Option(help: Help(TLSHelp.trusted), completion: .file) var tlsCA: String?
 
     @Option(
-        help: "Whether clients need certificates of --tls-ca: none, optional or required.",
+        help: "Whether clients need certificates signed by --tls-ca: none, optional or required.",
         completion: .list(TLSClientAuthentication.names), transform: TLSClientAuthentication.choice)
     var tlsClientAuth: TLSClientAuthentication = .none
 
     @Option(
-        help: "PEM file of the certificate for connections between nodes. All nodes need one of --peer-tls-ca.",
+        help: "PEM file of the certificate for connections between nodes. Each node needs one signed by --peer-tls-ca.",
         completion: .file)
     var peerTLSCert: String?
 

@@ -14,8 +14,8 @@ struct ServeCommand: NodeCommand {
     @Option(
         help: Help(
             """
-            The number of first members, which --peers names. Give every node the same flags: an empty node joins their \
-            cluster, or founds it with them if all are empty.
+            The number of initial members, which --peers names. Give every node the same flags: an empty node joins their \
+            cluster, or forms it with them if all are empty.
             """, valueName: "count"))
     var bootstrapExpect: Int?
 
@@ -41,7 +41,8 @@ struct ServeCommand: NodeCommand {
 
     @Option(
         help: .duration(
-            "How long to try --peers, such as 2m. A number counts seconds. With --bootstrap-expect there is no limit."),
+            "How long to try --peers, such as 2m. The default unit is seconds. With --bootstrap-expect there is no limit."
+        ),
         transform: TimeSpan.waitSeconds)
     var discoveryTimeout: UInt64 = 30
 
@@ -75,12 +76,12 @@ struct ServeCommand: NodeCommand {
         if bootstrap, !peers.addresses.isEmpty {
             broken.append("--bootstrap starts a new cluster and --peers joins one: give one of them.")
         }
-        if nodeID == 0 { broken.append("--node-id is from 1.") }
+        if nodeID == 0 { broken.append("--node-id must be at least 1.") }
         if !(1...86_400).contains(discoveryTimeout) {
-            broken.append("--discovery-timeout is from 1 to 86400 seconds.")
+            broken.append("--discovery-timeout must be from 1 to 86400 seconds.")
         }
         if repairFromPeers, peers.addresses.isEmpty {
-            broken.append("--repair-from-peers fetches the data from --peers: name some.")
+            broken.append("--repair-from-peers fetches the data from --peers: give at least one address there.")
         }
         if inMemory, node.dataDir != nil { broken.append("--in-memory keeps no data: leave --data-dir out.") }
         return broken

@@ -248,7 +248,7 @@ final class ServerProcess {
 
     private func reload() {
         if settings.security.isEmpty {
-            logger(.notice, "SIGHUP: this node has no files of TLS or access to read again")
+            logger(.notice, "SIGHUP: this node has no TLS or access files to reload")
         } else {
             node?.reloadSecurityFiles()
             standby?.reloadSecurityFiles()

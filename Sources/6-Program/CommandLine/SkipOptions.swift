@@ -6,7 +6,7 @@ struct SkipOptions: ArgumentGroup {
     @Option(
         help: Help(
             """
-            Do not apply this log entry, and terminate its workflow. The node that the entry has stopped prints the value. \
+            Do not apply this log entry, and terminate its workflow. A node that stops at the entry prints the value to use. \
             All nodes of the group need it. May be repeated.
             """, valueName: "entry"))
     var skipEntry: [String] = []

@@ -78,7 +78,7 @@ def test_the_page_itself_and_proxies_may_call(open_node):
 
 def test_a_url_is_no_host(processes):
     code, _, error = processes.run("--address", "127.0.0.1:0", "--http-host", "https://flows.example")
-    assert code != 0 and "--http-host is HOST or HOST:PORT" in error
+    assert code != 0 and "--http-host must be HOST or HOST:PORT" in error
 
 
 def test_roles_hold_as_for_grpc(guarded):

@@ -73,7 +73,7 @@ def test_json_holds_values_as_json(processes, node):
     "text, place",
     [
         ("-", "character 2: it ends where a digit is expected"),
-        ("01", "character 2: a number does not begin with 0"),
+        ("01", "character 2: a number must not begin with 0"),
         ('{"n":4,}', "character 8: a name in double quotes is expected, not '}'"),
         ("{'n':4}", "character 2: a name in double quotes"),
         ('{"n":4} x', "character 9: the end is expected, not 'x'"),
@@ -158,9 +158,9 @@ def test_every_spelling_of_a_status_is_taken(processes, node):
         ("http://localhost:5001", "without 'http://'"),
         (":5001", "the host is missing"),
         ("7233", "the host is missing: write HOST:PORT, for example 127.0.0.1:7233"),
-        ("127.0.0.1:70000", "the port is a number from 0 to 65535, not '70000'"),
+        ("127.0.0.1:70000", "the port must be a number from 0 to 65535, not '70000'"),
         ("::1:5001", "write an IPv6 address in brackets"),
-        ("a b:1", "without blanks"),
+        ("a b:1", "without spaces"),
     ],
 )
 def test_addresses_are_refused_with_a_reason(processes, text, reason):

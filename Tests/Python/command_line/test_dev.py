@@ -135,7 +135,7 @@ def test_each_flag_without_effect_gets_a_line(processes):
         (("folder",), "A folder is named by --data-dir"),
         (("--ui-port",), "Missing value for '--ui-port'"),
         (("--search-attribute", "Due=Date"), "The types are Text, Keyword"),
-        (("--log-level", "loud"), "--log-level is trace"),
+        (("--log-level", "loud"), "--log-level must be trace"),
         (("--address", "127.0.0.1:0"), "Give --address, or --ip and --port"),
     ],
 )

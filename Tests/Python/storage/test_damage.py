@@ -38,7 +38,7 @@ def test_log_verify_and_dump(processes):
     code, out, err = processes.run("log", "verify", data(node))
     assert (code, err) == (0, "")
     assert re.search(r"^✓ .*/log is whole\n  1 segment, \d+ batches, \d+ records, \d+ entries, \d+ bytes\n", out)
-    assert out.endswith("  the node was stopped in order\n")
+    assert out.endswith("  the node was shut down cleanly\n")
     # The directory of the log itself will do, too.
     assert processes.run("log", "verify", f"{data(node)}/log")[0] == 0
     code, out, err = processes.run("log", "dump", data(node))

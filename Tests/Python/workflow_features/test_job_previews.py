@@ -177,7 +177,7 @@ def test_a_start_without_an_answer_names_the_id_to_repeat_it_with(processes):
     node = processes.node("--bootstrap").wait_until_running()
     node.end()
     code, _, err = processes.run("batch", "start", "cancel", "-q", ORDERS, "--reason", "old", "--yes", "--address", node.address)
-    assert code == 4 and re.search(r"repeat the command with --job [0-9a-f-]{36}", err)
+    assert code == 4 and re.search(r"retry the command with --job [0-9a-f-]{36}", err)
 
 
 def test_a_failure_group_counts_its_messages_and_one_kind_can_be_selected(shop):

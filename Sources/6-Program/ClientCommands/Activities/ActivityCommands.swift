@@ -36,7 +36,7 @@ package struct ActivityCommand: NamedCommand {
         @Include var options: ClientOptions
         @Include var scope: NamespaceOption
         @Option(help: "The type of the activity.") var type: String
-        @Option(help: "Its id. Default: a new one.") var id: String?
+        @Option(help: "The activity's id. Default: a generated id.") var id: String?
         @Include var arguments: InputOptions
         @Include var settings: ActivitySettings
         @Option(help: .duration("Wait this long before the first attempt."), transform: TimeSpan.precise)
@@ -71,7 +71,7 @@ package struct ActivityCommand: NamedCommand {
 
     struct Result: ClientCommand {
         static let info = CommandInfo(
-            name: "result", summary: "Wait for the end of an activity and print its result.")
+            name: "result", summary: "Wait for an activity to finish and print its result.")
 
         @Include var options: ClientOptions
         @Include var target: Target
@@ -102,10 +102,10 @@ package struct ActivityCommand: NamedCommand {
         @Include var options: ClientOptions
         @Include var scope: NamespaceOption
         @Option("--query -q", help: "A filter, such as \"ActivityType = 'resize'\".") var query: String = ""
-        @Option(help: "The number of activities, up to 1000.") var limit: Int32 = 100
+        @Option(help: "The maximum number of activities to list, up to 1000.") var limit: Int32 = 100
 
         func validate() throws {
-            guard (1...1_000).contains(limit) else { throw UsageError("--limit is from 1 to 1000.") }
+            guard (1...1_000).contains(limit) else { throw UsageError("--limit must be from 1 to 1000.") }
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {

@@ -7,7 +7,7 @@ extension ActivityCommand {
         static let info = CommandInfo(
             name: "lost", summary: "List or retry the attempts whose results may be lost.",
             details:
-                "They were running at the time to which a restore, a promotion, a recovery or an import has gone back. Their workers may have done the work, or may still be doing it."
+                "A restore, promotion, recovery or import went back to a time when these attempts were running. Their workers may have done the work, or may still be doing it."
         )
 
         @Include var options: ClientOptions
@@ -66,7 +66,8 @@ extension ActivityCommand {
                 if page.isSearching {
                     guard client.environment.clock.now < deadline else {
                         throw ClientFailure(
-                            "the cluster still searches for such attempts: try again, or raise --timeout", .unavailable)
+                            "the cluster is still searching for lost attempts: try again, or raise --timeout",
+                            .unavailable)
                     }
                     await client.pause(.milliseconds(200))
                     continue

@@ -6,8 +6,8 @@ import RaftoralTemporalMessages
 /// `raftoral step …`
 package struct StepCommand: NamedCommand {
     package static let info = CommandInfo(
-        name: "step", summary: "List and answer the steps that have used up their attempts.",
-        details: "To answer the steps of many workflows, use 'raftoral batch start retry-steps'.",
+        name: "step", summary: "List, retry, complete or fail steps that have used up their attempts.",
+        details: "To retry the steps of many workflows, use 'raftoral batch start retry-steps'.",
         subcommands: [List.self, Retry.self, Complete.self, Fail.self])
 
     struct List: ClientCommand {
@@ -15,13 +15,13 @@ package struct StepCommand: NamedCommand {
 
         @Option(help: Help("Only those of this workflow.", valueName: "id")) var workflow: String?
         @Option("--query -q", help: "Only those of the runs that match this list filter.") var query: String = ""
-        @Option(help: "The most workflows whose steps are listed.") var limit: Int = 100
+        @Option(help: "The maximum number of workflows whose steps are listed.") var limit: Int = 100
         @Include var scope: NamespaceOption
         @Include var options: ClientOptions
 
         func validate() throws {
             if workflow != nil, !query.isEmpty { throw UsageError("Give either --workflow or --query.") }
-            if limit < 1 { throw UsageError("--limit is at least 1.") }
+            if limit < 1 { throw UsageError("--limit must be at least 1.") }
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -45,7 +45,8 @@ package struct StepCommand: NamedCommand {
         @Option(help: "The step's id or name. Optional if the workflow has only one paused step.") var step: String?
         @Option(
             help: Help(
-                "Answer only this pause, as 'step list' shows it. Required for a single attempt.", valueName: "id"))
+                "Act only on this pause id from 'step list'. Required for a step that allows only one attempt.",
+                valueName: "id"))
         var pause: UInt64?
 
         func send(_ answer: String, result: StepResult? = nil, _ outcome: String, _ client: ClusterClient)
@@ -71,7 +72,7 @@ package struct StepCommand: NamedCommand {
             let known = shortened(
                 all.map { "\($0.stepID) (pause \($0.pauseID))" }.joined(separator: ", "), byteCountMax: 400)
             guard let match = matches.first else {
-                throw ClientFailure("\(run.id) has no such paused step. Nothing was answered.", .notFound)
+                throw ClientFailure("\(run.id) has no such paused step. Nothing was changed.", .notFound)
                     .adding("Paused now: \(known)")
             }
             guard matches.count == 1 else {
@@ -80,8 +81,8 @@ package struct StepCommand: NamedCommand {
             }
             // Whoever repeats a command from the shell's history has not looked into the next pause.
             guard pause != nil || !match.isSingleAttempt else {
-                throw ClientFailure("The single attempt of step \(match.stepID) may have acted. Nothing was answered.")
-                    .adding("Find out whether it has. Then give your answer with --pause \(match.pauseID).")
+                throw ClientFailure("The single attempt of step \(match.stepID) may have acted. Nothing was changed.")
+                    .adding("Check whether it took effect. Then run the command again with --pause \(match.pauseID).")
             }
             return match
         }
@@ -89,7 +90,7 @@ package struct StepCommand: NamedCommand {
 
     struct Retry: ClientCommand {
         static let info = CommandInfo(
-            name: "retry", summary: "Give a paused step its attempts again, with the same idempotency key.")
+            name: "retry", summary: "Retry a paused step with fresh attempts and the same idempotency key.")
 
         @Include var target: Selection
         @Include var options: ClientOptions

@@ -14,7 +14,7 @@ extension HostPort {
     private static func fault(in text: String) -> String {
         if text.contains("://") { return "write HOST:PORT, without '\(text.prefix { $0 != "/" })//'" }
         if text.contains(where: { $0.isWhitespace || $0 == "/" }) {
-            return "write HOST:PORT, without blanks and slashes"
+            return "write HOST:PORT, without spaces or slashes"
         }
         if text.contains(",") { return "write one address here, not a list" }
         guard let colon = text.lastIndex(of: ":") else {
@@ -23,7 +23,7 @@ extension HostPort {
         }
         let (host, port) = (text[..<colon], text[text.index(after: colon)...])
         if host.contains(":"), !host.hasPrefix("[") { return "write an IPv6 address in brackets: [::1]:5001" }
-        if UInt16(port) == nil { return "the port is a number from 0 to 65535, not '\(port)'" }
+        if UInt16(port) == nil { return "the port must be a number from 0 to 65535, not '\(port)'" }
         return "the host is missing: write HOST:PORT, for example 127.0.0.1:\(port)"
     }
 }
@@ -38,7 +38,9 @@ package struct PeerList {
         let addresses = try text.split(separator: ",").map { part in
             try HostPort.argument(part.split(whereSeparator: \.isWhitespace).joined(separator: " "))
         }
-        guard !addresses.isEmpty else { throw UsageError("write HOST:PORT, several with commas between them.") }
+        guard !addresses.isEmpty else {
+            throw UsageError("write HOST:PORT, and separate several addresses with commas.")
+        }
         return PeerList(addresses: addresses)
     }
 }

@@ -45,7 +45,7 @@ package struct BatchCommand: NamedCommand {
 
     struct Stop: ClientCommand {
         static let info = CommandInfo(
-            name: "stop", summary: "Stop a batch job. What it has done stays done.")
+            name: "stop", summary: "Stop a batch job. Its completed actions are not undone.")
 
         @Include var options: ClientOptions
         @Include var scope: NamespaceOption
@@ -67,7 +67,7 @@ extension ClusterClient {
         do { try await write(request) } catch {
             guard error.mayPass || error.isTimeout else { throw error }
             throw error.adding(
-                "The job may have started. To start no second one, repeat the command with --job \(job.shellQuoted).")
+                "The job may have started. To avoid a duplicate, retry the command with --job \(job.shellQuoted).")
         }
     }
 

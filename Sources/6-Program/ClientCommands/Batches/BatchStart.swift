@@ -40,7 +40,7 @@ extension BatchCommand {
 
         @Argument(help: "What to do to each workflow.") var action: Action
         @Option("--query -q", help: "The runs that match this list filter.") var query: String = ""
-        @Option(help: "Instead, the newest run of this workflow. May be repeated.") var id: [String] = []
+        @Option(help: "Instead of --query: the newest run of this workflow. May be repeated.") var id: [String] = []
         @Option(help: "The reason, which is stored with the job. Required with --yes.") var reason: String = ""
         @Flag(help: "Show what the job would do, and change nothing.") var dryRun = false
         @Flag("--yes -y", help: "Confirm the job. Without it, nothing is changed.") var yes = false
@@ -51,7 +51,7 @@ extension BatchCommand {
         var expect: String?
         @Flag(help: "Show the progress until the job has ended.") var wait = false
         @Option(help: "Runs per second. (default: 500)", transform: Spelling.rate) var rate: Float?
-        @Option(help: "An id for the job. Repeating it starts no second job.") var job: String?
+        @Option(help: "An id for the job, so that retrying the command does not start a duplicate.") var job: String?
         @Option(help: "The name of the signal.") var signal: String = ""
         @Include var arguments: InputOptions
         @Flag(help: "Terminate, cancel or delete standalone activities instead of workflows.") var activities = false
@@ -59,7 +59,8 @@ extension BatchCommand {
             String?
         @Flag(help: "For reset-activities: do not resume paused activities.") var keepPaused = false
         @Flag(help: "For update-activities: restore the original options.") var restoreOptions = false
-        @Flag(help: "For the actions on steps: also single attempts, whose work may then be done twice.")
+        @Flag(
+            help: "For the actions on steps: include steps that allow only one attempt. Their work may be done twice.")
         var evenIfActed = false
         @Flag(help: "For repair and dismiss: skip each run for which 'workflow describe' advises something else.")
         var ifAdvised = false
@@ -92,7 +93,10 @@ extension BatchCommand {
             try allow("--result", result.isGiven, for: .completeSteps)
             if action == .completeSteps {
                 try result.require()
-                if activityType == nil { throw UsageError("A result fits one kind of step: give --activity-type.") }
+                if activityType == nil {
+                    throw UsageError(
+                        "complete-steps needs --activity-type, because a result fits only one kind of step.")
+                }
             }
             try allow(
                 "activity options such as --task-queue", settings.mask != nil || restoreOptions, for: .updateActivities)

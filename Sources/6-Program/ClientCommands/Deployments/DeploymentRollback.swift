@@ -7,7 +7,7 @@ extension DeploymentCommand {
         static let info = CommandInfo(
             name: "rollback", summary: "End the ramp or, if there is none, return to the previous version.",
             details: """
-                Each call takes one step, and a second return undoes the first. In scripts that retry, use 'set-current' or \
+                Each call goes back one step, so returning twice undoes the first return. In scripts that retry, use 'set-current' or \
                 'ramp --end'. Pinned workflows stay on their version: 'raftoral deployment pin' moves one.
                 """)
 

@@ -7,7 +7,7 @@ import RaftoralMessages
 /// `raftoral group …`
 package struct GroupCommand: NamedCommand {
     package static let info = CommandInfo(
-        name: "group", summary: "Scale out: put namespaces on further groups of nodes.",
+        name: "group", summary: "Scale out: put namespaces on additional groups of nodes.",
         subcommands: [GroupList.self, Add.self, Split.self, Abort.self, Remove.self])
 
     struct NewNodes: ArgumentGroup {
@@ -63,7 +63,7 @@ package struct GroupCommand: NamedCommand {
             []
         @Option(
             help: Help(
-                "A namespace of which half of this group's workflows move. Repeat the flag for several.",
+                "Move half of the workflows that this namespace has in the group. Repeat the flag for several.",
                 valueName: "namespace"))
         var halve: [String] = []
         @Include var new: NewNodes

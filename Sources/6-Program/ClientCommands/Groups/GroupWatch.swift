@@ -27,7 +27,7 @@ struct GroupWatch {
             }
             guard clock.now < deadline else {
                 throw ClientFailure(
-                    "group \(group) is not seen serving yet\n  • The cluster continues by itself. 'raftoral group list' shows how far it is.",
+                    "group \(group) is not seen serving yet\n  • The cluster continues by itself. 'raftoral group list' shows the progress.",
                     .unavailable)
             }
             await client.pause(.milliseconds(200))

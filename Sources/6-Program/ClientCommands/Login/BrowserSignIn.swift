@@ -28,16 +28,21 @@ final class BrowserSignIn {
         do throws(NetworkError) {
             listener = try client.plainNetwork.listen(on: HostPort(host: "127.0.0.1", port: port)) { server.accept($0) }
         } catch {
-            throw ClientFailure("cannot listen for the browser: \(error)\n  • --redirect-port names another port.")
+            throw ClientFailure(
+                "cannot listen for the browser: \(error)\n  • Choose another port with --redirect-port.")
         }
         let (redirect, verifier) = ("http://\(listener.address)/callback", TokenCommand.Create.makeSecret())
         let url = try await node.call(BeginSignInRequest(redirectUri: redirect, state: state, codeVerifier: verifier))
             .url
         // The program that opens URLs would also open files and start applications.
-        guard (try? OutsideURL(url)) != nil else { throw ClientFailure("the node names no http or https URL") }
+        guard (try? OutsideURL(url)) != nil else {
+            throw ClientFailure(
+                "the node returned a sign-in address that is not an http or https URL: check its --oidc-issuer")
+        }
         Console.error("Sign in with a browser at:\n\n  \(url)\n")
         if !opensBrowser || !Self.open(url) {
-            Console.error("A browser on another machine ends at a page that it cannot load. Paste its address here:")
+            Console.error(
+                "A browser on another machine is redirected to a page that fails to load. Paste its address here:")
             input = []
         }
         while answer == nil, clock.now < deadline {
@@ -83,7 +88,8 @@ final class BrowserSignIn {
         input = count == 0 ? nil : Array(lines.removeLast().prefix(Self.pastedByteCountMax))
         let urls = lines.map { line in line.prefix { $0 != UInt8(ascii: "#") }.filter { $0 > 0x20 } }
         if !urls.allSatisfy(\.isEmpty), !urls.contains(where: { take(Array($0)) }) {
-            Console.error("That is not the end of this sign-in. Paste the whole address, from http://127.0.0.1 on:")
+            Console.error(
+                "That address does not complete this sign-in. Paste the whole address, as the browser shows it:")
         }
     }
 

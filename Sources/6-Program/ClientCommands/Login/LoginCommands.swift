@@ -12,7 +12,7 @@ package struct LoginCommand: ClientCommand {
         name: "login", summary: "Sign in with the cluster's identity provider.",
         details: "Later commands for these addresses use the login, unless they are given a token.")
 
-    @Flag("--no-browser", help: "Open no browser: use one anywhere, and paste its last address.")
+    @Flag("--no-browser", help: "Do not open a browser. Sign in on any machine, and paste the final URL.")
     var noBrowser = false
     @Flag(help: "Confirm a code on another device. The provider must allow that (RFC 8628).") var device = false
     @Option(help: "The port of 127.0.0.1 to which the browser returns. (default: a free one)") var redirectPort: UInt16?
@@ -52,7 +52,7 @@ package struct LoginCommand: ClientCommand {
             ["name": grant.name, "file": file.path],
             "✓ Signed in to \(login.addresses.joined(separator: ",")) as \(grant.name)")
         if !grant.claimsWithoutRole.isEmpty {
-            Console.error("! No access: your token gives you no role. Show an administrator what has arrived:")
+            Console.error("! No access: your token gives you no role. Show these details to an administrator:")
             for line in grant.claimsWithoutRole { Console.error("  • \(line.escapingControls())") }
         }
         if !client.environment.credentials.isEmpty {

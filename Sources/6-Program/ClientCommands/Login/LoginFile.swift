@@ -31,7 +31,7 @@ struct StoredLogin: Codable {
 
     mutating func take(_ grant: FinishSignInResponse, nowMilliseconds: Int64) throws(ClientFailure) {
         guard !grant.token.isEmpty, grant.token.utf8.allSatisfy({ (0x21...0x7E).contains($0) }) else {
-            throw ClientFailure("the node's answer has no token")
+            throw ClientFailure("the node's response has no token")
         }
         let lifetime = Int64(grant.lifetimeSeconds) * 1_000
         (token, refreshToken, expiryMilliseconds) = (grant.token, grant.refreshToken, nowMilliseconds + lifetime)
@@ -107,6 +107,6 @@ struct LoginFile {
 
     private func failure(_ code: Int32) -> ClientFailure {
         ClientFailure(
-            "cannot write \(path): \(String(cString: strerror(code)))\n  • XDG_STATE_HOME names another folder.")
+            "cannot write \(path): \(String(cString: strerror(code)))\n  • Set XDG_STATE_HOME to use another folder.")
     }
 }

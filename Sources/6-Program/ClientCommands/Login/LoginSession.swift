@@ -15,7 +15,7 @@ struct SignInNode {
 
     private static func find(_ client: ClusterClient) async throws(ClientFailure) -> (HostPort, GetSignInResponse) {
         let (addresses, timeout) = (client.options.address.addresses, client.options.timeout)
-        var failure = ClientFailure("no address is given")
+        var failure = ClientFailure("no address is given: set --address HOST:PORT")
         for address in addresses {
             do throws(ClientFailure) {
                 let seconds = address == addresses.last ? timeout : min(2, timeout)

@@ -30,7 +30,7 @@ package struct NamespaceCommand: NamedCommand {
                 "Export ended workflows to cold storage before retention deletes them: on, off, or a --cold-storage of the nodes.",
                 valueName: "location"))
         var export: String?
-        @Option(help: "What becomes of a step that has used up its attempts, unless it or its app has chosen.")
+        @Option(help: "What happens when a step has used up its attempts. The step or its app can override this.")
         var onMaxAttempts: OnMaxAttempts?
 
         var archival: Temporal.ArchivalState { export.map { $0 == "off" ? .disabled : .enabled } ?? .unspecified }
@@ -73,7 +73,7 @@ package struct NamespaceCommand: NamedCommand {
             guard group == nil else { throw UsageError("Give either --group or --groups.") }
             guard [GroupID](placement: groups) == nil else { return }
             throw UsageError(
-                "--groups has the numbers of up to \(HashRange.shardCountMax) different groups, such as 1,2,3, not '\(groups.escapingControls())'."
+                "--groups must list up to \(HashRange.shardCountMax) different groups, such as 1,2,3, not '\(groups.escapingControls())'."
             )
         }
 
@@ -135,7 +135,7 @@ package struct NamespaceCommand: NamedCommand {
             name: "update",
             summary: "Change the retention, the details, the quotas or the limits of a namespace.",
             details:
-                "A shorter retention deletes the runs that ended earlier: the command counts them, and asks on a terminal. Elsewhere it warns. A longer one brings none back."
+                "Shortening the retention permanently deletes older ended runs. The command counts them and asks for confirmation. Without a terminal it only warns."
         )
 
         @Include var options: ClientOptions
@@ -240,7 +240,7 @@ package struct NamespaceCommand: NamedCommand {
             let view = NamespaceView(try await client.call(request))
             guard view.name.isExactly(target.name) else {
                 throw ClientFailure(
-                    "the id \(view.id) is that of namespace \(view.name), so nothing is deleted: check --id")
+                    "the id \(view.id) belongs to namespace \(view.name), so nothing is deleted: check --id")
             }
             try await client.delete(Temporal.DeleteNamespaceRequest(namespaceID: view.id))
             client.report(["name": view.name, "id": view.id], "✓ namespace \(view.name) is deleted")

@@ -4,7 +4,7 @@ import RaftoralMessages
 /// `raftoral limit …`
 package struct LimitCommand: NamedCommand {
     package static let info = CommandInfo(
-        name: "limit", summary: "Limit how many workflows or activities run at once.",
+        name: "limit", summary: "Limit the concurrency of workflows or activities.",
         details: "Work over the limit is accepted, and waits in order for a free slot. Workers need no change.",
         subcommands: [Set.self, Remove.self, List.self])
 
@@ -19,7 +19,7 @@ package struct LimitCommand: NamedCommand {
                 throw UsageError("Give either --type or --task-queue.")
             }
             guard type.isEmpty ? per.isEmpty : !perKey else {
-                throw UsageError("--per belongs to --type, and --per-key to --task-queue.")
+                throw UsageError("--per requires --type, and --per-key requires --task-queue.")
             }
         }
 
@@ -35,7 +35,7 @@ package struct LimitCommand: NamedCommand {
 
         @Include var options: ClientOptions
         @Include var scope: NamespaceOption
-        @Argument(help: "How many may run at once. With 0, nothing new starts.") var count: UInt32
+        @Argument(help: "The maximum concurrency. With 0, nothing new starts.") var count: UInt32
         @Include var target: Target
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {

@@ -21,9 +21,10 @@ struct ScheduleOptions: ArgumentGroup {
     var endTime: Temporal.Timestamp?
     @Option(help: Help("Stop after this many more runs. Triggers and backfills do not count.", valueName: "n"))
     var remainingActions: UInt32?
-    @Option(help: "What to do if the previous run is still open. A new schedule skips.") var overlap: Overlap?
+    @Option(help: "What to do if the previous run is still open. Default for a new schedule: skip.") var overlap:
+        Overlap?
     @Option(
-        help: .duration("Drop runs that an outage delays by more than this. A new schedule has 365d."),
+        help: .duration("Drop runs that an outage delays by more than this. Default for a new schedule: 365d."),
         transform: TimeSpan.argument)
     var catchUpWindow: TimeSpan?
     @Flag(help: "Pause the schedule when a run fails or times out.") var pauseOnFailure: Bool?

@@ -12,7 +12,7 @@ package enum WorkflowCommands {
 
     struct Result: ClientCommand {
         static let info = CommandInfo(
-            name: "result", summary: "Wait for the end of a workflow and print its result.")
+            name: "result", summary: "Wait for a workflow to finish and print its result.")
 
         @Include var options: ClientOptions
         @Include var target: RunTarget

@@ -12,7 +12,7 @@ extension WorkflowCommands {
 
         @Include var options: ClientOptions
         @Include var target: RunTarget
-        @Option(help: "Stored with the run.") var reason: String = ""
+        @Option(help: "The reason, which is stored with the run.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let run = try await client.shortID(target.run, of: target.id, in: target.namespace)
@@ -48,7 +48,7 @@ extension WorkflowCommands {
 
         @Include var options: ClientOptions
         @Include var target: RunTarget
-        @Option(help: "Stored with the run, as its failure.") var reason: String = ""
+        @Option(help: "The reason, which is stored as the run's failure.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             var run = target.run.flatMap(RunID.init)

@@ -12,7 +12,7 @@ extension WorkflowCommands {
 
         @Include var options: ClientOptions
         @Include var target: RunTarget
-        @Option(help: "Stored with the run.") var reason: String = ""
+        @Option(help: "The reason, which is stored with the run.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let run = try await client.pinnedExecution(target)

@@ -13,7 +13,7 @@ extension WorkflowCommands {
         @Include var target: RunTarget
         @Argument(help: "The signal's name.") var name: String
         @Include var arguments: InputOptions
-        @Option(help: "An id for this signal. Repeating it has no effect.") var requestID: String = ""
+        @Option(help: "An id for this signal, so that a retry does not send it twice.") var requestID: String = ""
         @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -77,7 +77,8 @@ extension WorkflowCommands {
         @Include var target: RunTarget
         @Argument(help: "The update's name.") var name: String
         @Include var arguments: InputOptions
-        @Option(help: "An id for this update. Repeating it returns the first result.") var updateID: String = ""
+        @Option(help: "An id for this update. A retry with the same id returns the first result.") var updateID:
+            String = ""
         @Flag(help: "Return as soon as the workflow has accepted the update.") var noWait = false
         @Include var options: ClientOptions
 

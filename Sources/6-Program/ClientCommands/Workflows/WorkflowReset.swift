@@ -10,7 +10,7 @@ extension WorkflowCommands {
         static let info = CommandInfo(
             name: "reset", summary: "Repair a workflow from its failed step, or reset it to another point.",
             details: """
-                By default this is a repair: a new run keeps all that happened, and gives the failed steps their attempts anew. \
+                By default this is a repair: a new run keeps all that happened, and retries the failed steps with fresh attempts. \
                 After a non-determinism error it continues from before the event that the error names. The command first shows \
                 how the new run will differ. If the workflow is running, that run is terminated.
                 """, aliases: ["repair", "retry"])
@@ -42,7 +42,9 @@ extension WorkflowCommands {
 
         func validate() throws {
             if event != nil, to != .failedStep { throw UsageError("Give --event or --to, not both.") }
-            if let event, event < 1 { throw UsageError("--event is the id of an event, which is at least 1.") }
+            if let event, event < 1 {
+                throw UsageError("--event must be at least 1. 'raftoral workflow history' shows the event ids.")
+            }
             if isRepair, !noReapply.isEmpty {
                 throw UsageError("--no-reapply needs --event, --to first-task or --to last-task.")
             }
@@ -110,14 +112,14 @@ extension WorkflowCommands {
         private func refusal(_ plan: RepairPlan) -> ClientFailure {
             let failure = ClientFailure(plan.obstacle)
             if plan.needsRepeats, !repair.allowRepeats {
-                let advice = failure.adding("To accept all of that, add --allow-repeats.")
+                let advice = failure.adding("To accept these risks, add --allow-repeats.")
                 guard isRepair, repair.step.isEmpty, plan.brokenConditions.contains("unhandled"),
                     plan.changes.contains(where: { $0.effect == "forgotten" })
                 else {
                     return advice
                 }
                 return advice.adding(
-                    "If the later steps are other branches, and no compensations, preview --step NAME.")
+                    "If the later steps are other branches rather than compensations, preview --step NAME.")
             }
             guard isRepair, !plan.hasCompensated else { return failure }
             return failure.adding(
@@ -156,10 +158,10 @@ extension WorkflowCommands {
                 guard error.exit == .unavailable else { throw error }
                 if plan.changes.contains(where: { $0.effect == "revived" }) {
                     throw ClientFailure(error.text).adding(
-                        "The repair may have stopped halfway, after some child workflows. Repeat it to continue.")
+                        "The repair may have stopped halfway, after some child workflows. Run it again to continue.")
                 }
                 throw error.adding(
-                    "The reset may have happened. Check before you repeat it: \(target.command("describe"))")
+                    "The reset may have happened. Check before you retry: \(target.command("describe"))")
             }
         }
     }

@@ -9,9 +9,9 @@ struct WorkflowRunOptions: ArgumentGroup {
     @Option(help: .duration("The time limit for one run."), transform: TimeSpan.precise) var runTimeout: TimeSpan?
     @Option(help: .duration("The time limit for one workflow task."), transform: TimeSpan.precise)
     var taskTimeout: TimeSpan?
-    @Option(help: "NAME=VALUE, with JSON or plain text. May be repeated.", transform: NamedValue.argument)
+    @Option(help: "NAME=VALUE, with JSON or a plain string. May be repeated.", transform: NamedValue.argument)
     var memo: [NamedValue] = []
-    @Option(help: "NAME=VALUE, with JSON or plain text. May be repeated.", transform: NamedValue.argument)
+    @Option(help: "NAME=VALUE, with JSON or a plain string. May be repeated.", transform: NamedValue.argument)
     var searchAttribute: [NamedValue] = []
     @Include var retry: RetryOptions
     @Option(help: "A failure type that is not retried. May be repeated.") var nonRetryable: [String] = []

@@ -25,7 +25,7 @@ extension WorkflowCommands {
         @Option(help: "Copy the id, type, queue, input and options of this workflow. Other flags override them.")
         var like: String?
         @Option(help: "The run to copy, if not the newest.") var likeRun: String?
-        @Flag(help: "Copy a durable function in spite of the risks that its refusal names.")
+        @Flag(help: "With --like: copy a durable function even if an effect could repeat or be missing.")
         var allowRepeats = false
         @Option(help: "Send this signal, and start the workflow only if it is not running.") var signal: String?
         @Option(
@@ -34,7 +34,7 @@ extension WorkflowCommands {
         var signalInput: [JSONText] = []
         @Option("--version", help: "The version of a Swift workflow type; 0 for the highest.")
         var typeVersion: UInt32 = 0
-        @Option(help: "An id for this request. Repeating it starts no second workflow.") var requestID: String = ""
+        @Option(help: "An id for this request, so that a retry does not start a duplicate.") var requestID: String = ""
         @Include var scope: NamespaceOption
         @Include(title: "Workflow options") var settings: WorkflowStartOptions
         @Include var options: ClientOptions

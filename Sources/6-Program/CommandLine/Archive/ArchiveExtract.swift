@@ -38,7 +38,9 @@ extension ArchiveCommand {
 
         func validate() throws {
             if at != nil, before != nil { throw UsageError("Give --at or --before, not both.") }
-            if before == 0 { throw UsageError("--before is an index from 1. 'raftoral archive log' shows them.") }
+            if before == 0 {
+                throw UsageError("--before must be at least 1. 'raftoral archive log' shows the indexes.")
+            }
             if cut != nil, at != nil || before != nil || options.onlyGroup != nil {
                 throw UsageError(
                     "--cut chooses among the newest states of all groups: give it without --at, --before and --only-group."
@@ -50,7 +52,7 @@ extension ArchiveCommand {
             }
             guard ["", "-"].contains(out) || hasOtherFiles else { return }
             throw UsageError(
-                "--out is the name of a file, such as then.sqlite. With several groups it is a folder of its own.")
+                "--out must be the name of a file, such as then.sqlite. With several groups it is a folder of its own.")
         }
 
         func run() throws {
@@ -124,7 +126,7 @@ extension ArchiveCommand {
             async throws(ArchiveError) -> Extraction.Outcome
         {
             guard !out.hasSuffix("/"), (try? FileDisk().list(out)) == nil else {
-                throw .refused("--out is the name of a file, such as then.sqlite, for the backup of one group")
+                throw .refused("--out must be the name of a file, such as then.sqlite, for the backup of one group")
             }
             let progress = ArchiveProgress(clock: loop.clock)
             var target = ReplayTarget.end

@@ -30,7 +30,7 @@ extension ArchiveCommand {
             try options.run { chain, loop throws(ArchiveError) in
                 let first = since?.milliseconds(by: loop.clock) ?? .min
                 let last = until?.milliseconds(by: loop.clock) ?? .max
-                guard first <= last else { throw .refused("--since is after --until. Exchange them") }
+                guard first <= last else { throw .refused("--since is after --until. Swap them") }
                 let (chains, progress) = (try await options.chains(beside: chain), ArchiveProgress(clock: loop.clock))
                 let printer = RowPrinter(options.output)
                 defer { printer.finish() }

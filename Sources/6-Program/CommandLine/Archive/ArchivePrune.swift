@@ -7,7 +7,7 @@ import RaftoralReactor
 extension ArchiveCommand {
     struct Prune: ProgramCommand {
         static let info = CommandInfo(
-            name: "prune", summary: "Delete what only a restore to an earlier time needs.",
+            name: "prune", summary: "Delete the objects that are only needed for times older than --archive-keep.",
             details: "It may run beside the cluster and its standbys. If it is interrupted, run it again.")
         @Include var options: Options
         @Option(

@@ -14,7 +14,7 @@ struct WorkDirectory {
         self.path = path
         var found = stat()
         guard mkdir(path, 0o700) == 0 || errno == EEXIST, lstat(path, &found) == 0 else {
-            throw .refused("cannot create \(path): \(String(cString: strerror(errno))). Choose another place")
+            throw .refused("cannot create \(path): \(String(cString: strerror(errno))). Choose another path")
         }
         guard found.st_mode & S_IFMT == S_IFDIR else { throw .refused("\(path) is not a directory. Move it away") }
         do throws(DiskError) { lock = try FileDisk().lock(path + "/lock") } catch {

@@ -101,7 +101,7 @@ final class Candidate {
         clockLeadMilliseconds =
             answer.clockMilliseconds > 0 ? answer.clockMilliseconds - environment.clock.wallMilliseconds : nil
         guard let report = StandbyReport(answer) else {
-            throw ClientFailure("The answer of \(address) cannot be read. Promote with the standby's release.")
+            throw ClientFailure("The response from \(address) cannot be read. Promote with the standby's release.")
         }
         try take(report)
     }

@@ -8,7 +8,7 @@ extension StandbyCommand {
     struct Promote: ProgramCommand {
         static let info = CommandInfo(
             name: "promote", summary: "Stop the archived cluster permanently, and make standbys its successor.",
-            details: "It checks the standbys before it changes anything. After a failure, repeat the same command.")
+            details: "It checks the standbys before it changes anything. After a failure, retry the same command.")
 
         @Include var location: ArchiveLocation
 
@@ -50,7 +50,7 @@ extension StandbyCommand {
 
         @Option(
             help: .duration(
-                "How long to wait without progress, such as 2m, after the old cluster is fenced. A number counts seconds."
+                "How long to wait without progress, such as 2m, after the old cluster is fenced. The default unit is seconds."
             ), transform: TimeSpan.waitSeconds)
         var timeout: UInt64 = 60
 
@@ -73,7 +73,7 @@ extension StandbyCommand {
             if withoutArchive, !oldClusterIsDown {
                 throw UsageError("--without-archive cannot stop the old cluster: also give --old-cluster-is-down.")
             }
-            if !(1...86_400).contains(timeout) { throw UsageError("--timeout is from 1 to 86400 seconds.") }
+            if !(1...86_400).contains(timeout) { throw UsageError("--timeout must be from 1 to 86400 seconds.") }
         }
 
         func run() throws {

@@ -53,7 +53,7 @@ struct Salvage {
                 try await candidate.refresh()
                 guard case .standby(let report) = candidate.state else {
                     throw ClientFailure(
-                        "\(candidate.address) is no running standby. Start it, or leave it out of --members.")
+                        "\(candidate.address) is not a running standby. Start it, or leave it out of --members.")
                 }
                 if !report.lacksArchive {
                     return "\(candidate.address) still has its archive: check this command's --archive"
@@ -88,7 +88,7 @@ struct Salvage {
         }
         for record in successor.groups where record.phase == .awaited {
             Console.show(
-                "  Group \(record.groupID) is lacking: restore it, or use 'raftoral cluster recover --empty-group \(record.groupID)'."
+                "  Group \(record.groupID) is missing: restore it, or use 'raftoral cluster recover --empty-group \(record.groupID)'."
             )
         }
     }

@@ -3,7 +3,7 @@ import RaftoralBase
 
 struct StandbyCommand: NamedCommand {
     static let info = CommandInfo(
-        name: "standby", summary: "Follow a cluster's archive in another place, and take over from it.",
+        name: "standby", summary: "Follow a cluster's archive at another site, ready to take over.",
         details: """
             A standby takes the flags of the node that it will become ('raftoral standby follow --help'):
               raftoral standby --archive LOCATION --archive-key-file FILE --data-dir DIR --address HOST:PORT
@@ -23,10 +23,10 @@ struct StandbyCommand: NamedCommand {
                 broken.append("A standby follows an archive: give the cluster's --archive.")
             }
             if let group = standby.group, group == 0 || group >= GroupID.spare.rawValue {
-                broken.append("--group is the id of a workflow group, as 'raftoral archive list' shows it.")
+                broken.append("--group must be the id of a workflow group, as 'raftoral archive list' shows it.")
             }
             if node.address.port == 0 {
-                broken.append("A seal names a standby by its --address: give a port other than 0.")
+                broken.append("A standby needs a fixed --address for its promotion: give a port other than 0.")
             }
             return broken
         }

@@ -22,6 +22,6 @@ enum SwitchPreview {
     /// - Parameter request: how long one request to the archive has taken.
     static func pause(ofGroups count: Int, request: Nanoseconds) -> String {
         let seconds = 2 + 15 * UInt64(count) * request / .seconds(1)
-        return "Clients will wait for about \(seconds) s. That time counts against no step's lease."
+        return "Clients will wait for about \(seconds) s. That time does not count against the leases of steps."
     }
 }

@@ -42,7 +42,7 @@ def test_a_signal_that_has_lost_the_race_for_its_id_is_reported(caller, address,
             player.start(request_id="once")
 
     with Proxy(address, hook) as proxy:
-        assert "has got the signal" in caller(proxy.address, "start", player.name, name="Refund", options=SIGNAL)
+        assert "has received the signal" in caller(proxy.address, "start", player.name, name="Refund", options=SIGNAL)
 
 
 @pytest.mark.parametrize(("action", "is_reused"), [("terminate", False), ("terminate", True), ("cancel", True)])

@@ -35,7 +35,7 @@ def only(method, answer):
 
 def ending(caller, peer, action="connect", **fields):
     """The outcome as a text. A busy machine may keep the peer silent for too long, which says nothing about its answer."""
-    return wait_for("the peer answers", lambda: "does not answer" not in (text := str(caller(peer.address, action, **fields))) and text)
+    return wait_for("the peer answers", lambda: "does not respond" not in (text := str(caller(peer.address, action, **fields))) and text)
 
 
 ENDINGS = {

@@ -59,7 +59,7 @@ class Handle(Generic[R_co]):
     async def _stored_result(self) -> pb.Payloads:
         run_id = self._run_id
         if not run_id and self._rules.is_strict:
-            await check_owner(self._client, self._function, info := await self._info(), "take the handle from that function")
+            await check_owner(self._client, self._function, info := await self._info(), "call handle() on that function instead")
             run_id = info.execution.run_id
         last = await last_event(self._client, self.id, run_id)
         if last.event_type == pb.EVENT_TYPE_WORKFLOW_EXECUTION_COMPLETED:

@@ -26,7 +26,7 @@ def _check_fields(function: Target, line: str) -> None:
         return
     text = (
         f"the schedule '{line}' of {function.name} has 6 fields, which begin with the minute and end with the year: "
-        f"write '{' '.join(fields)} *' if the first is the second, or else '{' '.join(fields[:5])}'"
+        f"write '{' '.join(fields)} *' if the first field means seconds, or else '{' '.join(fields[:5])}'"
     )
     if function._app._is_strict:
         raise UsageError(text)
@@ -100,7 +100,7 @@ class Declarations:
                     if self.is_detached:
                         log.error("the schedule of %s is refused: %s. Correct it, and serve the app again", function.name, error)
                     return None
-                log.warning("cannot declare the schedule of %s, and tries again: %s", function.name, error)
+                log.warning("cannot declare the schedule of %s, and will retry: %s", function.name, error)
             await asyncio.sleep(_RETRY_SECONDS)
 
     async def wait(self, seconds: float) -> None:
@@ -113,7 +113,7 @@ class Declarations:
     def detach(self) -> None:
         self.is_detached = True
         if names := [name for name, task in self.tasks.items() if not task.done()]:
-            log.warning("the app serves, and declares the schedules of %s once the cluster answers", ", ".join(names))
+            log.warning("the app is up, and will declare the schedules of %s once the cluster responds", ", ".join(names))
 
     def cancel(self) -> None:
         for task in self.tasks.values():

@@ -86,4 +86,4 @@ async def _start_with_signal(client: Client, function: Target, request: pb.Signa
     answer = await client.call(pb.SignalWithStartWorkflowExecution, request)
     if answer.started or known and known.execution.run_id == answer.run_id:
         return Handle(function, request.workflow_id, client, answer.run_id)
-    return await _join(client, function, request.workflow_id, answer.run_id, f"{_ID_REMEDY}. That run has got the signal")
+    return await _join(client, function, request.workflow_id, answer.run_id, f"{_ID_REMEDY}. That run has received the signal")

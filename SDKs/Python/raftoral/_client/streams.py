@@ -136,7 +136,7 @@ class _Position:
 
     def __init__(self, cursor: str) -> None:
         if not (found := re.fullmatch(r"([\w-]*):(\d+):(\d+)(?::(\d+))?(?:@(\d+))?", cursor)):
-            raise UsageError(f"{cursor!r} is no cursor: give that of a chunk")
+            raise UsageError(f"{cursor!r} is not a valid cursor: pass the cursor of a chunk from this stream")
         self.run_id, self.run_number = found[1], int(found[5] or 1)
         self.move(int(found[2]), float(found[3]), int(found[4]) if found[4] else None)
 

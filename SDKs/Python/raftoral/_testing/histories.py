@@ -74,7 +74,7 @@ def replay_file(app: App, path: Path, codec: Codec | None) -> int:
                 fields = json.loads(line.strip() or "{}").get("history", {})
                 history = json_format.ParseDict(fields, pb.History(), True, pool)
             except (ValueError, AttributeError, json_format.ParseError) as error:
-                raise UsageError(f"{path}, line {number}: {error}. Give a file of 'raftoral export --format lines'") from None
+                raise UsageError(f"{path}, line {number}: {error}. Use a file from 'raftoral export --format lines'") from None
             if history.events and history.events[0].workflow_execution_started_event_attributes.task_queue.name == app.queue:
                 thread.submit(_check, _Host(app), history, codec).result()
                 count += 1

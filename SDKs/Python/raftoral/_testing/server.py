@@ -10,4 +10,4 @@ def program() -> str:
         for file in package.files or []:
             if file.name == "raftoral":
                 return str(Path(file.locate()).resolve())
-    raise FileNotFoundError("this package raftoral has no program: install the wheel for Linux")
+    raise FileNotFoundError("this raftoral package does not include the server: install the wheel for Linux")

@@ -83,7 +83,7 @@ class Call:
         try:
             answer = self.method.response.FromString(data)
         except DecodeError:
-            return self.failed("INTERNAL", "the answer cannot be read")
+            return self.failed("INTERNAL", "the response cannot be read")
         channel.calls.remove(self)
         self.answered(None, answer)
 
@@ -186,7 +186,7 @@ class Channel:
             try:
                 self.peers.token = await asyncio.wait_for(self.settings.fetch_token(), TOKEN_SECONDS)
             except Exception:  # noqa: BLE001
-                log.exception("cannot renew the token, so calls keep the former one")
+                log.exception("cannot renew the token, so calls keep using the previous one")
 
         if not self.renewal or self.renewal.done():
             self.renewal = self.spawn(renew())

@@ -110,15 +110,15 @@ class Connection(asyncio.Protocol, abc.ABC):
         if not self.is_greeted:
             if self.age - self.dialed >= self.peers.connect_seconds():
                 self.peers.silent_count += self.is_open
-                return self.close("it does not answer")
+                return self.close("the server does not respond")
         elif self.pinged is None:
             if self.age - self.heard >= self.peers.ping_seconds:
                 self.pinged = self.age
                 self.ping()
         elif self.age - self.pinged >= self.pong_seconds():
-            return self.close("it does not answer")
+            return self.close("the server does not respond")
         for call in [call for call in self.calls if call.deadline < self.age]:
-            self.fail(call, "DEADLINE_EXCEEDED", "no answer before the deadline")
+            self.fail(call, "DEADLINE_EXCEEDED", "no response before the deadline")
 
     def pong_seconds(self) -> float:
         return self.peers.pong_seconds + (min(self.uplink.delay, _PONG_DELAY_SECONDS_MAX) if self.uplink.due else 0)

@@ -180,7 +180,7 @@ class HTTP2Link(Connection):
             except (KeyboardInterrupt, SystemExit):
                 raise
             except BaseException:  # noqa: BLE001
-                log.exception("cannot handle an answer of %s. Other calls continue; please report this", self.address)
+                log.exception("cannot handle a response from %s. Other calls continue; please report this", self.address)
 
     def take_unusual(self, kind: int, flags: int, stream: int, body: bytes) -> _Ending | None:
         if self.partial:
@@ -209,7 +209,7 @@ class HTTP2Link(Connection):
             call.pieces.append(body)
             call.byte_count += _HEAD_BYTE_COUNT + padded_size
             if call.byte_count > ANSWER_BYTE_COUNT_MAX:
-                self.fail(call, "INTERNAL", "the answer is too long")
+                self.fail(call, "INTERNAL", "the response is too long")
             elif flags & END_STREAM:
                 return self.finish(call, True)
             elif body:
@@ -243,15 +243,15 @@ class HTTP2Link(Connection):
         if (status := call.fields.get(b"grpc-status")) is None:
             http = call.fields.get(b":status", b"200")
             if http == b"200" and call.pieces and call.fields.get(b"content-type", b"").startswith(b"application/grpc"):
-                return call.done, "INTERNAL", b"the answer is cut off before its status"
-            text = b"%s: it answers HTTP %s without a status of gRPC" % (self.address.encode(), http)
+                return call.done, "INTERNAL", b"the response is cut off before its status"
+            text = b"%s: the response is HTTP %s without a gRPC status" % (self.address.encode(), http)
             return call.done, HTTP_CODES.get(http, "UNKNOWN"), text
         if status != b"0":
             return call.done, GRPC_CODES.get(status, "UNKNOWN"), unquote_to_bytes(call.fields.get(b"grpc-message", b""))
         data = b"".join(call.pieces)
         message = data[PREFIX.size :]
         if not data.startswith(PREFIX.pack(0, len(message))):
-            return call.done, "INTERNAL", b"the answer is not one whole, uncompressed message"
+            return call.done, "INTERNAL", b"the response is not one whole, uncompressed message"
         return call.done, "OK", message
 
     def take_control(self, kind: int, flags: int, stream: int, body: bytes) -> None:
@@ -310,4 +310,4 @@ class HTTP2Link(Connection):
         if body[8:] == b"too_many_pings":
             self.peers.slow_pings()
         for unseen in [call for call in self.calls if not 0 < call.id <= last & STREAM_ID_MAX]:
-            self.turn_away(unseen, f"it takes no further calls{self.farewell}")
+            self.turn_away(unseen, f"the server refuses new calls{self.farewell}")

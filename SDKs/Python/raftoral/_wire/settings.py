@@ -44,14 +44,14 @@ def read_text(path: str | Path) -> str:
     try:
         text = data.decode("utf-16" if is_wide else "utf-8")
     except UnicodeError:
-        raise UsageError(f"{path} is no text in UTF-8 or UTF-16: save it as UTF-8") from None
+        raise UsageError(f"{path} is not valid UTF-8 or UTF-16: save it as UTF-8") from None
     return text.replace("\ufeff", "").replace("\r\n", "\n").replace("\r", "\n").strip() + "\n"
 
 
 def _split_address(text: str) -> tuple[str, int]:
     host, _, port = text.strip().rpartition(":")
     if not host or "/" in host or not port.isdecimal() or not 0 < int(port) < 65_536:
-        raise UsageError(f"'{text}' is no address: write HOST:PORT, or several with commas between them")
+        raise UsageError(f"'{text}' is not a valid address: write HOST:PORT, and separate several with commas")
     return host.strip("[]"), int(port)
 
 

@@ -71,7 +71,7 @@ class Polls(Generic[Task]):
             self.warn_at = self.warn_at or now + (5 if error.code in PASSING_CODES else 0)
             if now >= self.warn_at and not self.worker.is_stopping:
                 self.warn_at = now + _WARNING_SECONDS
-                log.warning("the app '%s' gets no work, and tries again: %s", self.worker.queues[0], error)
+                log.warning("the app '%s' gets no work, and will retry: %s", self.worker.queues[0], error)
             return
         self.warn_at = 0
         if error or not task.task_token:

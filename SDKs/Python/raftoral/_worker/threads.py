@@ -18,7 +18,7 @@ _RETRY_SECONDS = 5
 class Threads:
     def __init__(self, count_max: int) -> None:
         if count_max < 1:
-            raise ValueError("give `threads` a number above 0")
+            raise ValueError("`threads` must be greater than 0")
         self.room, self.loop = asyncio.Semaphore(count_max), asyncio.get_running_loop()
         self.jobs: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         self.count = self.busy_count = 0

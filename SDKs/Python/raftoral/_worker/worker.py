@@ -71,7 +71,7 @@ class Worker:
         instance = uuid.uuid4()
         self.key, self.is_stopping = f"{instance}{_FORMAT_SUFFIX}", False
         if isinstance(extra := options.get("queues", ()), str) or options.get("slots", 1) < 1:
-            raise ValueError("give `queues` a list of names, and `slots` a number above 0")
+            raise ValueError("`queues` must be a list of names, and `slots` must be greater than 0")
         self.queues = list(dict.fromkeys([app.queue, *extra]))
         self.sticky_queue: dict[str, Any] = {
             "name": f"{client.identity}-{instance}",

@@ -97,7 +97,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     if (known && !has(known, "closeTime")) await checkReader(client, id, request.signalInput);
     const { runId, started } = await client.ask("SignalWithStartWorkflowExecution", request);
     if (started || known?.execution.runId === runId) return new RunHandle(this, id, client, runId);
-    return this.join(client, id, runId, `${ID_REMEDY}. That run has got the signal`);
+    return this.join(client, id, runId, `${ID_REMEDY}. That run has received the signal`);
   }
 
   schedule(): Declaration | undefined {

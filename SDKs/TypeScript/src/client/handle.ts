@@ -95,7 +95,7 @@ export class RunHandle implements Handle<unknown> {
     const packed = signal ? undefined : await this.#shortcut;
     if (packed) return this.#rules.unpack(packed);
     const run = !this.#runId && this.#rules.isStrict ? await this.info(signal) : undefined;
-    if (run) await checkOwner(client, this.#target, run, "take the handle from that function");
+    if (run) await checkOwner(client, this.#target, run, "call handle() on that function instead");
     const last = await lastEvent(client, this.id, run?.execution.runId ?? this.#runId, signal);
     if (last.eventType === api.EventType.WORKFLOW_EXECUTION_COMPLETED)
       return this.#rules.unpack(last.workflowExecutionCompletedEventAttributes.result);

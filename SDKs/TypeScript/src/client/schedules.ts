@@ -48,7 +48,7 @@ function ambiguityOf(line: string, scheduleId: string): string | undefined {
   if (fields.length !== 6 || /\d{4}/.test(fields[5])) return undefined;
   return (
     `the schedule '${line}' of ${scheduleId} has 6 fields, which begin with the minute and end with the year: ` +
-    `write '${fields.join(" ")} *' if the first is the second, or else '${fields.slice(0, 5).join(" ")}'`
+    `write '${fields.join(" ")} *' if the first field means seconds, or else '${fields.slice(0, 5).join(" ")}'`
   );
 }
 
@@ -105,7 +105,7 @@ export class Declarations {
           if (this.isDetached) logger.error(`the schedule ${id} is refused: ${error}. Correct it, and serve the app again`);
           return;
         }
-        logger.warn(`cannot declare the schedule ${id}, and tries again: ${error}`);
+        logger.warn(`cannot declare the schedule ${id}, and will retry: ${error}`);
       }
       await sleep(RETRY_MILLISECONDS, undefined, { ref: false });
     }
@@ -123,6 +123,6 @@ export class Declarations {
   detach(): void {
     this.isDetached = true;
     const ids = [...this.pending].join(", ");
-    if (ids) this.client.settings.logger.warn(`the app serves, and declares the schedules ${ids} once the cluster answers`);
+    if (ids) this.client.settings.logger.warn(`the app is up, and will declare the schedules ${ids} once the cluster responds`);
   }
 }

@@ -156,7 +156,7 @@ class Position {
 
   constructor(cursor: string) {
     const found = /^([\w-]*):(\d+):(\d+)(?::(\d+))?(?:@(\d+))?$/.exec(cursor);
-    if (!found) throw new UsageError(`'${cursor}' is no cursor: give that of a chunk`);
+    if (!found) throw new UsageError(`'${cursor}' is not a valid cursor: pass the cursor of a chunk from this stream`);
     [this.runId, this.runNumber] = [found[1], Number(found[5] ?? 1)];
     this.move(+found[2], +found[3], found[4] ? +found[4] : undefined);
   }

@@ -55,7 +55,7 @@ export async function replayFile(app: App, path: string, codec?: Codec): Promise
     try {
       history = readMessage(typeOf("History"), JSON.parse(line.trim() || "{}").history) as History;
     } catch (error) {
-      throw new UsageError(`${path}, line ${index + 1}: ${error}. Give a file of 'raftoral export --format lines'`);
+      throw new UsageError(`${path}, line ${index + 1}: ${error}. Use a file from 'raftoral export --format lines'`);
     }
     if (history.events[0]?.workflowExecutionStartedEventAttributes.taskQueue.name !== app.queue) continue;
     if (codec) await convert("History", history, codec, "decode");

@@ -102,7 +102,7 @@ class Call {
       this.resolve(decode(ANSWERS[this.name], content) as never);
       this.channel.calls.delete(this);
     } catch {
-      this.failed("INTERNAL", "the answer cannot be read");
+      this.failed("INTERNAL", "the response cannot be read");
     }
   }
 
@@ -189,7 +189,7 @@ export class Channel {
           sleep(TOKEN_MILLISECONDS, this.peers.token, { ref: false }),
         ]);
       } catch (error) {
-        this.settings.logger.error("cannot renew the token, so calls keep the former one:", error);
+        this.settings.logger.error("cannot renew the token, so calls keep using the previous one:", error);
       }
       this.renewal = undefined;
     };

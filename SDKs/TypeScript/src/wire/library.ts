@@ -59,7 +59,7 @@ export class LibraryLink extends Link {
     const { session } = this;
     if (!session || session.closed || session.destroyed) {
       this.isOpen = false;
-      this.turnAway(stream, "it takes no further calls");
+      this.turnAway(stream, "the server refuses new calls");
       return undefined;
     }
     const request = session.request(this.headers(stream));

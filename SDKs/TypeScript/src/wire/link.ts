@@ -139,17 +139,17 @@ export abstract class Link {
     } else if (!this.isGreeted) {
       if (this.age - this.dialed >= peers.connectMilliseconds()) {
         if (this.isOpen) peers.silentCount++;
-        this.close("it does not answer");
+        this.close("the server does not respond");
       }
     } else if (this.pinged !== undefined) {
       const delay = uplink.due.length ? Math.min(uplink.delay, PONG_DELAY_MILLISECONDS_MAX) : 0;
-      if (this.age - this.pinged >= peers.pongMilliseconds + delay) this.close("it does not answer");
+      if (this.age - this.pinged >= peers.pongMilliseconds + delay) this.close("the server does not respond");
     } else if (this.age - this.heard >= peers.pingMilliseconds) {
       this.pinged = this.age;
       this.ping();
     }
     for (const stream of this.calls) {
-      if (stream.deadline < this.age) this.fail(stream, "DEADLINE_EXCEEDED", "no answer before the deadline");
+      if (stream.deadline < this.age) this.fail(stream, "DEADLINE_EXCEEDED", "no response before the deadline");
     }
   }
 
@@ -254,7 +254,7 @@ export abstract class Link {
     stream.pieces.push(piece);
     // A tiny piece takes more memory than its bytes.
     stream.receivedCount += Math.max(piece.length, 128);
-    if (stream.receivedCount > ANSWER_BYTE_COUNT_MAX) this.fail(stream, "INTERNAL", "the answer is too long");
+    if (stream.receivedCount > ANSWER_BYTE_COUNT_MAX) this.fail(stream, "INTERNAL", "the response is too long");
     else if (isLast) this.finish(stream, true);
     else if (piece.length) this.renew(stream);
   }
@@ -272,12 +272,12 @@ export abstract class Link {
     if (status === undefined) {
       const http = Number(fields[":status"] ?? 200);
       const isCutOff = http === 200 && pieces.length && String(fields["content-type"]).startsWith("application/grpc");
-      if (isCutOff) this.fail(stream, "INTERNAL", "the answer is cut off before its status");
-      else this.fail(stream, CODES[HTTP_CODES[http] ?? 2], `it answers HTTP ${http} without a status of gRPC`);
+      if (isCutOff) this.fail(stream, "INTERNAL", "the response is cut off before its status");
+      else this.fail(stream, CODES[HTTP_CODES[http] ?? 2], `the response is HTTP ${http} without a gRPC status`);
     } else if (status !== "0") {
       stream.done(CODES[Number(status) || 2] ?? "UNKNOWN", querystring.unescape(String(fields["grpc-message"] ?? "")));
     } else if (data.length < PREFIX_BYTE_COUNT || data.readUIntBE(0, PREFIX_BYTE_COUNT) !== data.length - PREFIX_BYTE_COUNT) {
-      stream.done("INTERNAL", "the answer is not one whole, uncompressed message");
+      stream.done("INTERNAL", "the response is not one whole, uncompressed message");
     } else {
       stream.done("OK", data.subarray(PREFIX_BYTE_COUNT));
     }
@@ -296,6 +296,6 @@ export abstract class Link {
     this.isOpen = false;
     this.farewell = ` (GOAWAY with the code ${code} and the text ${JSON.stringify(text.slice(0, 200))})`;
     if (text === "too_many_pings") this.peers.slowPings();
-    for (const stream of this.calls) if (!stream.id || stream.id > lastId) this.turnAway(stream, "it takes no further calls");
+    for (const stream of this.calls) if (!stream.id || stream.id > lastId) this.turnAway(stream, "the server refuses new calls");
   }
 }

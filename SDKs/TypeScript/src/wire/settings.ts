@@ -25,7 +25,7 @@ export async function readText(path: string): Promise<string> {
   try {
     return new TextDecoder(encoding, { fatal: true }).decode(data).replaceAll("\ufeff", "").replace(/\r\n?/g, "\n");
   } catch {
-    throw new UsageError(`${path} is no text in UTF-8 or UTF-16: save it as UTF-8`);
+    throw new UsageError(`${path} is not valid UTF-8 or UTF-16: save it as UTF-8`);
   }
 }
 
@@ -38,7 +38,7 @@ export interface Address {
 function parseAddress(text: string): Address {
   const [authority, host, port] = /^\[?([\w.:%-]+)\]?:(\d+)$/.exec(String(text).trim()) ?? [];
   if (host && +port > 0 && +port < 65_536) return { host, port: +port, authority };
-  throw new UsageError(`'${text}' is no address: write HOST:PORT, or several with commas between them`);
+  throw new UsageError(`'${text}' is not a valid address: write HOST:PORT, and separate several with commas`);
 }
 
 function variable(option: string): string | undefined {

@@ -98,6 +98,6 @@ export class Polls<N extends PollName> {
     this.warnAt ||= now + (isPassing ? 5_000 : 0);
     if (now < this.warnAt || this.worker.isStopping) return;
     this.warnAt = now + WARNING_MILLISECONDS;
-    this.worker.client.settings.logger.warn(`the app '${this.worker.app.queue}' gets no work, and tries again: ${error.message}`);
+    this.worker.client.settings.logger.warn(`the app '${this.worker.app.queue}' gets no work, and will retry: ${error.message}`);
   }
 }

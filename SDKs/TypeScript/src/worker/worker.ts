@@ -57,7 +57,7 @@ export class Worker implements Host {
     private readonly isDeployed = true,
   ) {
     if (typeof options.queues === "string" || (options.slots ?? 1) < 1)
-      throw new UsageError("give `queues` a list of names, and `slots` a number above 0");
+      throw new UsageError("`queues` must be a list of names, and `slots` must be greater than 0");
     if (!app.definitions.size)
       throw new UsageError(`the app '${app.queue}' has no functions: import their modules first, or use connect`);
     if (app.build && isDeployed) {

@@ -65,21 +65,21 @@ class Function(Generic[P, R_co]):
         return self._hints[rules]
 
     def options(self, **options: Unpack[StartOptions]) -> "Function[P, R_co]":
-        """Options stand apart from arguments: `buy.options(id="order-7").start(order)`. They also hold for `Context.child`."""
+        """Returns the function with options for `start` or `Context.child`: `buy.options(id="order-7").start(order)`."""
         check_names(options, StartOptions)
         changed: Function[P, R_co] = object.__new__(Function)
         changed.__dict__.update(self.__dict__, _options=self._options | options)
         return changed
 
     async def start(self, /, *args: P.args, **kwargs: P.kwargs) -> Handle[R_co]:
-        """Returns once the run is stored. If its id exists, it returns that run instead, and the arguments are ignored.
+        """Starts a run and returns its handle once it is stored. If the id exists, returns that run and ignores the arguments.
 
-        Raises `UsageError` if the id is that of another function.
+        Raises `UsageError` if the id belongs to a run of another function.
         """
         return await start(self._app._connected(), self, pack_input(self, args, kwargs))
 
     def handle(self, id: str) -> Handle[R_co]:
-        """The run with this id, which any process may have started. It makes no call."""
+        """Returns a handle for the run with this id, which any process may have started. Does not check that it exists."""
         return Handle(self, id)
 
     def _start_fields(self) -> dict[str, Any]:
@@ -106,7 +106,7 @@ class App:
     operator, and "fail" raises `StepFailed`. With None, the namespace decides. Serving raises `UsageError` if the app chooses to
     pause, and the server cannot.
 
-    `strict=True` refuses what is right in some programs and wrong in others: a stored value that loses a part, and a change of code
+    `strict=True` turns two risks into errors: a value that loses data when it is stored, and a change of code
     that a waiting run might misread. It also makes "pause" the default. Choose it for all new apps. A run keeps the choice with
     which it began.
     """
@@ -135,7 +135,7 @@ class App:
     @overload
     def function(self, /, *, name: str | None = None, schedule: str | timedelta | None = None) -> _Decorator: ...
     def function(self, body: Any = None, /, *, name: str | None = None, schedule: str | timedelta | None = None) -> Any:
-        """Makes an `async def` durable. `schedule` is a cron line or an interval, for a function without arguments."""
+        """Makes an `async def` durable. `schedule` is a cron expression or an interval, for a function without arguments."""
         if body is None:
             return functools.partial(self.function, name=name, schedule=schedule)
         name = name or body.__name__
@@ -159,7 +159,7 @@ class App:
     @overload
     def remote(self, name: str, *, queue: str, type: Any = Any) -> Function[..., Any]: ...
     def remote(self, name: str, *, queue: str, type: Any = Any) -> Function[..., Any]:
-        """A function or a Temporal workflow whose code is elsewhere. `type` is that of its result."""
+        """Declares a function or a Temporal workflow that another app runs. `type` is its result type."""
         function: Function[..., Any] = Function(self, name, lambda _, *arguments: None, queue)
         function._is_remote = True
         function._remote_hint = type
@@ -173,7 +173,7 @@ class App:
             yield
 
     def connect_blocking(self, address: Address = None, **options: Unpack[ConnectOptions]) -> BlockingClient:
-        """The same for a program without an event loop."""
+        """Like `connect`, for a program without an event loop."""
         check_names(options, ConnectOptions)
         settings = Settings(address, options)
         return BlockingClient(lambda: self._open(Client(settings)))

@@ -7,9 +7,9 @@ log = logging.getLogger("raftoral")
 
 
 class Failed(Exception):
-    """A failure of the business. It ends a step without a retry, and fails the run unless the function catches it.
+    """A business failure. It ends a step without a retry, and fails the run unless the function catches it.
 
-    `details` must be storable. `type` is the name under which others see the failure; the default is that of the class.
+    `details` must be storable. `type` is the failure type that callers see; the default is the class name.
     """
 
     message, type = "", ""
@@ -34,11 +34,11 @@ class Reported(Failed):
 
 
 class StepFailed(Reported):
-    """A step or an activity has failed for the last time, or a signal could not be sent."""
+    """A step or an activity failed and will not be retried, or a signal could not be sent."""
 
 
 class RunFailed(Reported):
-    """A run, a child or an update has no result. `type` may also be `Cancelled`, `Terminated` or `TimedOut`."""
+    """A run, a child or an update ended without a result. `type` may also be `Cancelled`, `Terminated` or `TimedOut`."""
 
 
 class TimedOut(Failed, TimeoutError):
@@ -46,7 +46,7 @@ class TimedOut(Failed, TimeoutError):
 
 
 class UsageError(RuntimeError):
-    """A mistake in the program. The message says what to do."""
+    """The program uses the SDK incorrectly. The message says how to fix it."""
 
 
 class Mismatch(UsageError):
@@ -62,7 +62,7 @@ class Unfit(UsageError, ValueError):
 
 
 class CallError(Exception):
-    """The cluster has refused a call, or has not answered in time. `code` names the status of gRPC, such as `NOT_FOUND`."""
+    """The cluster rejected a request, or did not respond in time. `code` is the gRPC status, such as `NOT_FOUND`."""
 
     def __init__(self, code: str, message: str) -> None:
         super().__init__(code, message)

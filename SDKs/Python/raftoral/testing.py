@@ -34,7 +34,7 @@ Replacements = Mapping[str, Callable[..., Any]] | None
 
 
 class Environment:
-    """The clock skips to the next timer while a test waits for a result."""
+    """A test environment. Its clock skips to the next timer while a test waits for a result."""
 
     def __init__(self, client: StrictClient, address: str) -> None:
         self._client, self.address = client, address
@@ -48,7 +48,7 @@ class BlockingEnvironment(BlockingClient):
     """What the fixture `durable` returns."""
 
     def skip(self, span: Duration) -> None:
-        """As `Environment.skip`."""
+        """The blocking form of `Environment.skip`."""
         client = self._thread.client
         assert isinstance(client, StrictClient)
         self._thread.run(client.skip(span))
@@ -83,7 +83,7 @@ async def _server(namespace: str) -> AsyncIterator[str]:
 async def serve(
     app: App, *others: App, steps: Replacements = None, **options: Unpack[ServeOptions]
 ) -> AsyncIterator[Environment]:
-    """Starts a test server, and serves the apps. `steps` replaces bodies by the names of their steps or functions."""
+    """Starts a test server, and serves the apps. `steps` maps the names of steps or their functions to mocks."""
     check_names(options, ServeOptions)
     async with contextlib.AsyncExitStack() as stack:
         # The variables of a real cluster must not reach a test.
@@ -103,7 +103,7 @@ async def serve(
 
 
 def serve_blocking(app: App, *others: App, steps: Replacements = None, **options: Unpack[ServeOptions]) -> BlockingEnvironment:
-    """The same for a test without an event loop. Use it in a `with` block."""
+    """Like `serve`, for a test without an event loop. Use it in a `with` block."""
 
     @contextlib.asynccontextmanager
     async def connect() -> AsyncIterator[StrictClient]:
@@ -114,7 +114,7 @@ def serve_blocking(app: App, *others: App, steps: Replacements = None, **options
 
 
 def replay(app: App, path: str | Path, *, codec: Codec | None = None) -> int:
-    """Checks that today's code fits the runs of the app's queue in a file of `raftoral export`, and returns their number.
+    """Replays the app's runs from a `raftoral export` file against the current code, and returns their count.
 
     It runs no step and needs no server. Raises the error of the first run that does not fit.
     """

@@ -38,11 +38,11 @@ export class App {
   /**
    * `build` pins each run to the build that began it. After `lease`, another worker takes over from one that has died.
    *
-   * `onMaxAttempts` holds for steps that lack that option. Without it, the namespace decides. `serve` throws `UsageError` if the
+   * `onMaxAttempts` is the default for the app's steps. Without it, the namespace decides. `serve` throws `UsageError` if the
    * app chooses to pause, and the server cannot.
    *
-   * `strict` refuses what only may be wrong: a value that loses something when it is stored, and changed code that a replay cannot
-   * vouch for. It also makes "pause" the default of `onMaxAttempts`. A run stays as strict as it began. Choose it for a new app:
+   * `strict` turns two risks into errors: a value that loses data when it is stored, and changed code that a replay cannot
+   * verify. It also makes "pause" the default of `onMaxAttempts`. A run stays as strict as it began. Choose it for a new app:
    * `new App("orders", { strict: true })`.
    */
   constructor(
@@ -61,7 +61,7 @@ export class App {
     }
   }
 
-  /** Makes a function durable. `schema` checks its input. `schedule` is a cron line or an interval. */
+  /** Makes a function durable. `schema` checks its input. `schedule` is a cron expression or an interval. */
   function<A extends unknown[], R>(
     name: string,
     body: ((ctx: Context, ...args: A) => Promise<R>) & Carried<A>,
@@ -84,7 +84,7 @@ export class App {
     return this.definition(name);
   }
 
-  /** A function or a Temporal workflow whose code is elsewhere. */
+  /** Declares a function or a Temporal workflow that another app runs. */
   remote<A extends unknown[] = unknown[], R = unknown>(name: string, options: { queue: string }): DurableFunction<A, R> {
     return new Definition(this, name, options.queue) as DurableFunction<A, R>;
   }

@@ -20,9 +20,9 @@ class NamedError extends Error {
   }
 }
 
-/** A failure of the business. It ends a step without a retry, and fails the run unless the function catches it. */
+/** A business failure. It ends a step without a retry, and fails the run unless the function catches it. */
 export class Failed extends NamedError {
-  /** The name under which others see it. The default is that of the class, which a minifier changes for a subclass. */
+  /** The failure type that callers see. The default is the class name, which a minifier changes for a subclass. */
   readonly type: string;
   readonly details: readonly unknown[];
 
@@ -33,10 +33,10 @@ export class Failed extends NamedError {
   }
 }
 
-/** A step has failed for the last time, or a signal could not be sent. It has the original `type`, `message` and `details`. */
+/** A step failed and will not be retried, or a signal could not be sent. Has the original `type`, `message` and `details`. */
 export class StepFailed extends Failed {}
 
-/** A run, a child or an update has no result. `type` may also be `Cancelled`, `Terminated` or `TimedOut`. */
+/** A run, a child or an update ended without a result. `type` may also be `Cancelled`, `Terminated` or `TimedOut`. */
 export class RunFailed extends Failed {}
 
 /** Thrown when no signal arrives before the timeout of `Context.receive`. */
@@ -45,7 +45,7 @@ export class TimedOut extends Failed {}
 /** The run is cancelled, or this branch has lost a race. Throw it again after cleaning up. */
 export class Cancelled extends NamedError {}
 
-/** A mistake in the program. The message says what to do. */
+/** The program uses the SDK incorrectly. The message says how to fix it. */
 export class UsageError extends NamedError {}
 
 /** @internal The code does not fit the history of its run. */
@@ -57,7 +57,7 @@ export class Unstorable extends UsageError {}
 /** @internal A stored value does not fit the schema with which it is read. */
 export class Unfit extends UsageError {}
 
-/** The cluster has refused a call, or has not answered in time. `code` names the status of gRPC, such as `NOT_FOUND`. */
+/** The cluster rejected a request, or did not respond in time. `code` is the gRPC status, such as `NOT_FOUND`. */
 export class CallError extends NamedError {
   constructor(
     readonly code: string,

@@ -1,6 +1,6 @@
 // docs/functions/behavior.md describes each option.
 
-/** Milliseconds, or a text such as "30m". */
+/** Milliseconds, or a string such as "30m". */
 export type Duration = number | `${number}${"ms" | "s" | "m" | "h" | "d"}`;
 
 /** A schema of any library that follows Standard Schema 1, such as Zod or Valibot. */
@@ -47,7 +47,7 @@ export interface Payload {
   data?: Uint8Array | null;
 }
 
-/** Encrypts or compresses payloads, one for one. It has the shape of Temporal's `PayloadCodec`. */
+/** Encrypts or compresses payloads, returning one per input. It has the shape of Temporal's `PayloadCodec`. */
 export interface Codec {
   encode(payloads: Payload[]): Payload[] | Promise<Payload[]>;
   decode(payloads: Payload[]): Payload[] | Promise<Payload[]>;
@@ -79,11 +79,11 @@ export interface Attempt {
   readonly key: string;
   /** In a compensation, the key of the step that has it as an option, or that directly followed its `undo`. */
   readonly undoneKey: string;
-  /** It counts from 1. */
+  /** The attempt number, starting at 1. */
   readonly number: number;
   readonly name: string;
   readonly workflowId: string;
-  /** Aborts after a cancellation, a timeout, a lost lease, or the grace of a shutdown. */
+  /** Aborts after a cancellation, a timeout, a lost lease, or the grace period of a shutdown. */
   readonly signal: AbortSignal;
   /** Adds a value to the run's stream, without waiting. */
   readonly emit: (value: unknown) => void;

@@ -17,7 +17,7 @@ import { duration } from "./wire/durations";
 import { checkNames, Settings } from "./wire/settings";
 import { SERVE_OPTIONS } from "./worker/worker";
 
-/** The clock skips to the next timer while a test waits for a result. */
+/** A test environment. Its clock skips to the next timer while a test waits for a result. */
 export interface Environment extends Connection {
   readonly address: string;
   /** Moves the clock forward, and runs what becomes due. */
@@ -53,7 +53,7 @@ async function registerNamespace(settings: Settings, closers: (() => unknown)[])
   closers.push(() => client.ask("DeleteNamespace", {}));
 }
 
-/** Starts a test server, and serves the apps. `steps` replaces bodies by the names of their steps. */
+/** Starts a test server, and serves the apps. `steps` maps step names to mocks. */
 export async function serve(
   apps: App | readonly [App, ...App[]],
   options: ServeOptions & { steps?: Record<string, StepBody> } = {},
@@ -86,7 +86,7 @@ export async function serve(
   }
 }
 
-/** Checks that today's code fits the runs of the app's queue in an export, and returns their number. It needs no server. */
+/** Replays the app's runs from an export against the current code, and returns their count. It needs no server. */
 export function replay(app: App, path: string, options: { codec?: Codec } = {}): Promise<number> {
   return replayFile(app, path, options.codec);
 }

@@ -22,7 +22,7 @@ export type Undo = (name: string, body: StepBody, options?: StepOptions) => void
 
 /** The option that binds a compensation to its step, within a saga. Both pause, unless they or the app choose otherwise. */
 interface Undoable<T> {
-  /** It runs after the step's last attempt has ended. Without a `result` the step may have acted, too: use `undoneKey`. */
+  /** The compensation, run after the step's last attempt. Even without a `result` the step may have acted: use `undoneKey`. */
   undo?: (attempt: Attempt, result: T | undefined) => unknown;
 }
 
@@ -31,18 +31,18 @@ export type Racer = Promise<unknown> | ((ctx: Context) => Promise<unknown>);
 export type Winner<T> = Awaited<T extends (ctx: Context) => infer Result ? Result : T>;
 
 /**
- * The first argument of a durable function. The function must await nothing but its calls, and what it derives from them.
+ * The first argument of a durable function. The function may await only context calls, and promises derived from them.
  * Each block gets a context of its own, and an operation belongs to the context on which it is called.
  */
 export interface Context {
   /** The id under which the run was started. */
   readonly id: string;
-  /** It is silent in a replay. */
+  /** A logger that is silent during replay. */
   readonly logger: Logger;
   /** Whether the history has become long, and no update is running. */
   readonly shouldContinueAsNew: boolean;
 
-  /** Runs `body` until one outcome is recorded, and returns its stored result. Its effects need the `key`. Throws `StepFailed`. */
+  /** Runs `body` with retries, and returns its stored result or throws `StepFailed`. Use `key` to make its effects idempotent. */
   step<T>(name: string, body: StepBody, options: StepOptions & Undoable<T> & { schema: Schema<T> }): Promise<T>;
   step<T>(name: string, body: StepBody<T>, options?: StepOptions & Undoable<Stored<T>>): Promise<Stored<T>>;
   /** Runs an activity of a Temporal worker. */
@@ -58,7 +58,7 @@ export interface Context {
   /** Takes the oldest signal of this name. After `timeout` it returns `default`, or throws `TimedOut`. */
   receive<T, D>(signal: Signal<T, unknown> | string, options: { timeout: Duration; default: D }): Promise<T | D>;
   receive<T>(signal: Signal<T, unknown> | string, options?: { timeout?: Duration; default?: T }): Promise<T>;
-  /** Throws `StepFailed` if no run with this id is running. */
+  /** Sends a signal to the run with this id. Throws `StepFailed` if none is running. */
   send<S extends Signal<unknown> | string>(id: string, signal: S, ...value: SignalValue<S>): Promise<void>;
   /** As `Promise.race`, but it cancels the losers, and waits until their work has ended. */
   race<T extends readonly Racer[]>(racers: T): Promise<Winner<T[number]>>;
@@ -71,7 +71,7 @@ export interface Context {
   /** Throws `Cancelled` if the run is cancelled, or this block has lost its race or failed. Begin queued work with it. */
   throwIfCancelled(): void;
 
-  /** The handler must change nothing. It also answers after the run has ended. */
+  /** Registers a handler for `Handle.query`. It must not change state, and still responds after the run has ended. */
   onQuery<A extends unknown[] = never[]>(name: string, handler: ((...args: A) => unknown) & Carried<A>): void;
   /** The handler gets a context of its own before the arguments. In a strict app, it needs that to run steps or to wait. */
   onUpdate<A extends unknown[]>(
@@ -79,7 +79,7 @@ export interface Context {
     handler: ((ctx: Context, ...args: A) => unknown) & Carried<A>,
     options: { context: true; validator?: (...args: A) => unknown },
   ): void;
-  /** A validator that throws or returns false rejects the update without a trace. */
+  /** Registers an update handler. If the validator throws or returns false, the update is rejected and not recorded. */
   onUpdate<A extends unknown[]>(
     name: string,
     handler: ((...args: A) => unknown) & Carried<A>,
@@ -91,10 +91,10 @@ export interface Context {
 
   /** The time of the server. It is a step, so a replay gets the same time. */
   now(): Promise<Date>;
-  /** A replay repeats it. Readers of the history can compute it, so it is no secret. */
+  /** A random number in [0, 1) that is the same on replay. Not for secrets: it can be computed from the history. */
   random(): number;
   uuid(): string;
-  /** False for runs that passed this point before the change of this name. */
+  /** Guards a code change: false if the run passed this point before the patch existed. */
   patched(name: string): boolean;
   /** Replaces `patched` once only the new branch remains. A strict run that has taken the old one stalls. */
   deprecatePatch(name: string): void;
@@ -106,14 +106,14 @@ export interface Context {
 
 export interface DurableFunction<A extends unknown[], R> {
   readonly name: string;
-  /** Options stand apart from arguments. They also hold for `Context.child`. */
+  /** Returns the function with options for `start` or `Context.child`: `buy.options({ id: "order-7" }).start(order)`. */
   options<T>(options: StartOptions<T>): DurableFunction<A, R>;
   /**
-   * Returns once the run is stored. If its id exists, it returns that run instead, and the arguments are ignored.
-   * Throws `UsageError` if the id is that of another function.
+   * Starts a run and returns its handle once it is stored. If the id exists, returns that run and ignores the arguments.
+   * Throws `UsageError` if the id belongs to a run of another function.
    */
   start(...args: A): Promise<Handle<R>>;
-  /** The run with this id, which any process may have started. It makes no call. */
+  /** Returns a handle for the run with this id, which any process may have started. Does not check that it exists. */
   handle(id: string): Handle<R>;
 }
 
@@ -131,14 +131,14 @@ export interface Chunk {
 /** Until its run completes, it follows continue-as-new and resets. Its methods throw `CallError` if the cluster refuses. An abort ends only the wait. */
 export interface Handle<R> {
   readonly id: string;
-  /** Throws `RunFailed`. */
+  /** Waits for the run's result. Throws `RunFailed` if the run ends without one. */
   result(options?: { signal?: AbortSignal }): Promise<R>;
   status(): Promise<Status>;
   signal<S extends Signal<unknown> | string>(signal: S, ...value: SignalValue<S>): Promise<void>;
   query<T = unknown>(name: string, args?: unknown[]): Promise<T>;
   /** Runs the handler once for each `id`. Throws `RunFailed` if that rejects the update or fails. */
   update<T = unknown>(name: string, args?: unknown[], options?: { id?: string; signal?: AbortSignal }): Promise<T>;
-  /** Throws `Cancelled` in the function, which can then compensate. */
+  /** Requests cancellation. This throws `Cancelled` in the function, which can then compensate. */
   cancel(): Promise<void>;
   /** Ends the run at once, without compensation. */
   terminate(reason?: string): Promise<void>;
@@ -147,7 +147,7 @@ export interface Handle<R> {
 }
 
 export interface Connection {
-  /** Running steps get `grace` to finish. */
+  /** Closes the connection. Running steps get the `grace` period to finish. */
   close(): Promise<void>;
   /**
    * Makes the starts and handles within `block` use this connection, and returns what `block` returns. An app needs that if it

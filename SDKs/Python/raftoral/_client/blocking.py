@@ -70,7 +70,7 @@ class _Thread:
 
 
 class BlockingClient:
-    """Any thread may use it. It connects on first use, and again in a forked process."""
+    """A thread-safe client for synchronous code. It connects on first use, and again in a forked process."""
 
     def __init__(self, connect: Connector) -> None:
         self._connect = connect
@@ -88,7 +88,7 @@ class BlockingClient:
             return self._threads[os.getpid()]
 
     def start(self, function: Startable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> "BlockingHandle[R]":
-        """As `Function.start`."""
+        """The blocking form of `Function.start`."""
         thread = self._thread
         started = thread.run(start(thread.client, function, pack_input(function, args, kwargs)))
         return BlockingHandle(self, function, started.id, started._run_id)
@@ -118,7 +118,7 @@ class BlockingHandle(Generic[R]):
         return Handle(self._function, self.id, self._client._thread.client, self._run_id)
 
     def result(self, *, timeout: Duration | None = None) -> R:
-        """Raises `TimeoutError` after `timeout`. The run continues."""
+        """Waits for the run's result. Raises `TimeoutError` after `timeout`, which does not stop the run."""
         return self._client._thread.run(self._handle.result(), None if timeout is None else seconds(timeout))
 
     def status(self) -> Status:

@@ -13,7 +13,7 @@ from .runs import find_run
 
 
 class StartOptions(TypedDict, total=False):
-    """docs/functions/behavior.md describes each."""
+    """See docs/functions/behavior.md for the meaning and the default of each option."""
 
     id: str
     reuse: bool

@@ -24,7 +24,7 @@ _ENDINGS = {
 
 
 class Handle(Generic[R_co]):
-    """The run with an id. It follows continue-as-new and resets. Its methods raise `CallError` if the cluster refuses."""
+    """A reference to a run. It follows continue-as-new and resets. Its methods raise `CallError` if a request fails."""
 
     def __init__(self, function: Target, id: str, client: Client | None = None, run_id: str = "") -> None:
         self.id, self._function, self._own_client, self._run_id = id, function, client, run_id
@@ -49,7 +49,7 @@ class Handle(Generic[R_co]):
         return {"workflow_execution": {"workflow_id": self.id}, "identity": self._client.identity}
 
     async def result(self) -> R_co:
-        """Waits for the end of the run, however long that takes. Raises `RunFailed`."""
+        """Waits for the run's result, without a timeout. Raises `RunFailed` if the run ends without one."""
         self._client.check_caller()
         shortcut, self._shortcut = self._shortcut, None
         if not shortcut or (packed := await shortcut) is None:
@@ -76,13 +76,13 @@ class Handle(Generic[R_co]):
         return _STATUSES.get((await self._info()).status, "running")
 
     async def signal(self, name: str, value: object = None) -> None:
-        """Returns once the signal is stored. It waits in the run until `Context.receive` takes it."""
+        """Sends a signal, and returns once it is stored. The run buffers it until `Context.receive` takes it."""
         packed = self._rules.pack_all([value], f"the signal {name}")
         request = pb.SignalWorkflowExecutionRequest(signal_name=name, input=packed, request_id=str(uuid.uuid4()), **self._names())
         await self._client.call(pb.SignalWorkflowExecution, request)
 
     async def cancel(self) -> None:
-        """Raises `CancelledError` in the function, which can then compensate."""
+        """Requests cancellation. This raises `CancelledError` in the function, which can then compensate."""
         # A call is repeated if its answer is lost (RFC 9113 §8.7). The first run's id keeps it from a later start of this id.
         request = pb.RequestCancelWorkflowExecutionRequest(
             first_execution_run_id=(await self._info()).first_run_id, request_id=str(uuid.uuid4()), **self._names()
@@ -108,7 +108,7 @@ class Handle(Generic[R_co]):
                 raise
 
     async def query(self, name: str, *args: object, type: Any = Any) -> Any:
-        """Asks the handler of `Context.on_query`, and reads its answer as `type`. It needs a worker."""
+        """Calls the handler set by `Context.on_query`, and returns its response as `type`. A worker must be running."""
         query = pb.WorkflowQuery(query_type=name, query_args=self._rules.pack_all(args, f"the query {name}"))
         answer = await self._client.call(pb.QueryWorkflow, pb.QueryWorkflowRequest(execution={"workflow_id": self.id}, query=query))
         return self._rules.unpack(answer.query_result, type, f"the answer to the query {name}")

@@ -52,28 +52,28 @@ class Context(Calls):
 
     @functools.cached_property
     def logger(self) -> logging.LoggerAdapter[logging.Logger]:
-        """It is silent in a replay. Its records have `workflow_id`."""
+        """A logger that is silent during replay. Its records have `workflow_id`."""
         logger = _RunLogger(logging.getLogger(f"raftoral.functions.{self._run.function.name}"), {"workflow_id": self.id})
         logger.run = self._run
         return logger
 
     async def sleep(self, span: Duration) -> None:
-        """Waits for seconds or a `timedelta`, and needs no worker meanwhile."""
+        """Sleeps durably for a number of seconds or a `timedelta`. No worker is needed while it sleeps."""
         if self._run.is_abandoned:
             await self._never()
         self._run.check_access()
         await asyncio.sleep(seconds(span))
 
     async def now(self) -> datetime:
-        """The server's time in UTC. It is a step, so a replay gets the same."""
+        """The server's time in UTC. It is recorded as a step, so a replay gets the same value."""
         return datetime.fromisoformat(await self._step(now, (), {}, None, contextvars.copy_context()))
 
     def random(self) -> float:
-        """A number from 0 up to 1 that a replay repeats. Readers of the history can compute it, so it is no secret."""
+        """A random number in [0, 1) that is the same on replay. Not for secrets: it can be computed from the history."""
         return Random(self._draw("r").int).random()
 
     def uuid(self) -> UUID:
-        """A new id that a replay repeats. It is no secret either."""
+        """A new UUID that is the same on replay. Not for secrets: it can be computed from the history."""
         return self._draw("u")
 
     def _draw(self, kind: Literal["u", "r"]) -> UUID:
@@ -124,12 +124,12 @@ class Context(Calls):
         await signal
 
     def on_query(self, name: str, handler: Callable[..., object]) -> None:
-        """Answers `Handle.query` from now on, also after the run has ended. The handler must change nothing."""
+        """Registers a handler for `Handle.query`. It must not change state, and still responds after the run has ended."""
         self._check_reader(handler)
         self._run.queries[name] = handler, contextvars.copy_context()
 
     def on_update(self, name: str, handler: Callable[P, object], *, validator: Callable[P, object] | None = None) -> None:
-        """Answers `Handle.update` from now on. A validator that raises or returns False rejects the update without a trace."""
+        """Registers an update handler. If the validator raises or returns False, the update is rejected and not recorded."""
         self._check_reader(validator)
         self._run.updates.register(name, handler, validator)
 
@@ -166,7 +166,7 @@ class Context(Calls):
         return Saga(SagaState(self._run, is_detached=detached))
 
     def patched(self, name: str) -> bool:
-        """False for runs that passed this point before the change of this name. A run always gets the same answer."""
+        """Guards a code change: False if the run passed this point before the patch existed. Constant within a run."""
         self._run.check_access()
         return self._run.patches.ask(self._run, name)
 
@@ -181,7 +181,7 @@ class Context(Calls):
         self._run.allows_new_arguments = True
 
     def set_attributes(self, **attributes: str | float | bool | datetime | list[str] | None) -> None:
-        """Sets search attributes, by which lists find the run. None removes one."""
+        """Sets search attributes, which list filters can match. None removes one."""
         run = self._run
         run.check_access()
         fields = {}

@@ -13,7 +13,7 @@ from .updates import UpdateScope
 
 
 class CallOptions(TypedDict, total=False):
-    """docs/functions/behavior.md describes each."""
+    """See docs/functions/behavior.md for the meaning and the default of each option."""
 
     name: str
     attempts: int

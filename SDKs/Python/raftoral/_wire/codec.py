@@ -13,7 +13,7 @@ from .values import NOTES_KEY, PIN_MARKER, SEALED_NOTES_KEY
 if TYPE_CHECKING:
 
     class Payload:
-        """A stored value: Temporal's message of that name."""
+        """A stored value, in the form of Temporal's `Payload` message."""
 
         metadata: dict[str, bytes]
         data: bytes
@@ -37,7 +37,7 @@ _JSON = {"encoding": b"json/plain"}
 
 
 class Codec(Protocol):
-    """Encrypts or compresses payloads, one for one. A `PayloadCodec` of Temporal's SDK fits. The methods may be async."""
+    """Encrypts or compresses payloads, returning one per input. Temporal's `PayloadCodec` works. The methods may be async."""
 
     def encode(self, payloads: Sequence[Any], /) -> Sequence[Any] | Awaitable[Sequence[Any]]: ...
     def decode(self, payloads: Sequence[Any], /) -> Sequence[Any] | Awaitable[Sequence[Any]]: ...

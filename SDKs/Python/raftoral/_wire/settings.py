@@ -15,7 +15,7 @@ from .messages import Duration, seconds
 
 
 class ConnectOptions(TypedDict, total=False):
-    """docs/functions/behavior.md describes each."""
+    """See docs/functions/behavior.md for the meaning and the default of each option."""
 
     namespace: str
     tls: bool

@@ -61,7 +61,7 @@ class Attempt:
 
     @property
     def number(self) -> int:
-        """It counts from 1."""
+        """The attempt number, starting at 1."""
         return self._execution.task.attempt
 
     @property
@@ -76,7 +76,7 @@ class Attempt:
 
     @property
     def is_aborted(self) -> bool:
-        """A long body in a thread should then raise an exception. An async body is cancelled."""
+        """Whether the attempt must stop. A long step in a thread should check this and raise. An async step is cancelled."""
         if self._execution.abortion:
             self._execution.knows_abortion = True
         return self._execution.knows_abortion

@@ -36,7 +36,7 @@ _FORMAT_SUFFIX = "/raftoral-2"
 
 
 class ServeOptions(ConnectOptions, total=False):
-    """docs/functions/behavior.md describes each."""
+    """See docs/functions/behavior.md for the meaning and the default of each option."""
 
     queues: Sequence[str]
     slots: int

@@ -66,7 +66,7 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   /** None while the function or a saga runs, or an update waits for its work. Throws the function's bug. */
   abstract closingCommand(): Init<api.Command> | undefined;
 
-  /** It is silent in a replay. */
+  /** A logger that is silent during replay. */
   get logger(): Logger {
     return { debug: this.writer("debug"), info: this.writer("info"), warn: this.writer("warn"), error: this.writer("error") };
   }

@@ -71,6 +71,8 @@ extension SampleClient {
         let poll = try await send(
             Temporal.PollWorkflowExecutionUpdateRequest(
                 namespace: defaultNamespace, updateRef: reference, waitPolicy: .init(lifecycleStage: .completed)))
+        // A node that stops, or changes its group, ends a poll without a stage, and the caller polls again.
+        guard poll.stage != .unspecified || isCalm else { throw LostTrack() }
         guard poll.stage == .completed || response.stage == .completed else { throw LostTrack() }
         expect.equal("polled outcome", poll.outcome, predicted)
         if draw.chance(30) { expect.equal("outcome of its repetition", try await send(request).outcome, predicted) }

@@ -161,6 +161,7 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
         (highestApplied[group], replicas[group], commits[group]) = (nil, nil, nil)
         logs[group]?.removeAll { $0.index > index }
         (records, endings) = ([:], [:])
+        groups.forgetTime(of: group)
         groups.didMissEntries()
     }
 

@@ -98,6 +98,9 @@ final class GroupChecker {
         limits.observe(changed, index: index)
     }
 
+    /// The times of the entries that a restore has lost do not bind the new ones.
+    func forgetTime(of group: GroupID) { newestMilliseconds[group] = nil }
+
     /// A recovery applies the uncommitted end of a log where nothing observes it.
     func didMissEntries() {
         messages.forgetRuns()

@@ -129,14 +129,14 @@ public struct NodeConfiguration: Sendable {
         }
         if let zone, let problem = Self.problem(withZone: zone) { return problem }
         if isSpare, group != nil { return "A spare node is in no group: give --spare or --group." }
-        if group == .membership { return "--group is from 1. Every node is in group 0." }
+        if group == .membership { return "--group counts from 1. Every node is in group 0." }
         if bootstrap, avoidsFirstGroup {
             return "The first node of a cluster is in group 1: give --spare or --group with --peers, not --bootstrap."
         }
         guard let count = bootstrapExpect else { return nil }
         let countMax = min(Self.founderCountMax, limits.node.voterCountMax)
         if count < 1 || count > countMax {
-            return "--bootstrap-expect is from 1 to \(countMax). Further nodes join the first ones."
+            return "--bootstrap-expect must be from 1 to \(countMax). Further nodes join the first ones."
         }
         if bootstrap { return "--bootstrap-expect takes the place of --bootstrap: give one of them." }
         if nodeID != nil { return "With --bootstrap-expect the cluster assigns the ids: leave --node-id out." }

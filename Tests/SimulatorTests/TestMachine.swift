@@ -56,6 +56,12 @@ final class TestMachine {
         set { work.holds = newValue }
     }
 
+    /// Writes to the log do not end meanwhile.
+    var stallsLog: Bool {
+        get { work.holds }
+        set { (work.folder, work.holds) = ("/log/", newValue) }
+    }
+
     var node: Node? { try? outcome?.get() }
     var address: HostPort { HostPort(host: loop.host, port: 7000) }
 
@@ -291,6 +297,7 @@ private final class HeldWork: Work {
     private let disk: MachineDisk
     private var held: [() -> Void] = []
 
+    var folder = "/state/"
     var holds = false {
         didSet {
             guard !holds else { return }
@@ -308,11 +315,11 @@ private final class HeldWork: Work {
         _ body: @escaping @Sendable () -> Output, completion: @escaping (Output) -> Void
     ) {
         let disk = disk
-        loop.perform { [disk] in
+        loop.perform { [disk, folder] in
             let output = body()
-            return (output, disk.path.contains("/state/"))
-        } completion: { [self] output, isOfStateStore in
-            guard holds, isOfStateStore else { return completion(output) }
+            return (output, disk.path.contains(folder))
+        } completion: { [self] output, isInFolder in
+            guard holds, isInFolder else { return completion(output) }
             held.append { completion(output) }
         }
     }

@@ -9377,7 +9377,7 @@ const ProtobufCMessageDescriptor raftoral__describe_version_queues_response__des
   (ProtobufCMessageInit) raftoral__describe_version_queues_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__return_task_request__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__return_task_request__field_descriptors[2] =
 {
   {
     "task_token",
@@ -9391,14 +9391,27 @@ static const ProtobufCFieldDescriptor raftoral__return_task_request__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "request_ids",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__ReturnTaskRequest, n_request_ids),
+    offsetof(Raftoral__ReturnTaskRequest, request_ids),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__return_task_request__field_indices_by_name[] = {
+  1,   /* field[1] = request_ids */
   0,   /* field[0] = task_token */
 };
 static const ProtobufCIntRange raftoral__return_task_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raftoral__return_task_request__descriptor =
 {
@@ -9408,7 +9421,7 @@ const ProtobufCMessageDescriptor raftoral__return_task_request__descriptor =
   "Raftoral__ReturnTaskRequest",
   "raftoral",
   sizeof(Raftoral__ReturnTaskRequest),
-  1,
+  2,
   raftoral__return_task_request__field_descriptors,
   raftoral__return_task_request__field_indices_by_name,
   1,  raftoral__return_task_request__number_ranges,

@@ -1439,9 +1439,12 @@ extension DescribeVersionQueuesResponse: ProtobufMessage {
 
 public struct ReturnTaskRequest: WireMessage {
     public var taskToken: [UInt8]
+    /// Of hand-outs that a former leader cannot apply, and will never deliver.
+    public var requestIDs: [String]
 
-    public init(taskToken: [UInt8] = []) {
+    public init(taskToken: [UInt8] = [], requestIDs: [String] = []) {
         self.taskToken = taskToken
+        self.requestIDs = requestIDs
     }
 }
 
@@ -1460,11 +1463,13 @@ extension ReturnTaskRequest: ProtobufMessage {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            taskToken: FieldReader.bytes(raw.pointee.task_token))
+            taskToken: FieldReader.bytes(raw.pointee.task_token),
+            requestIDs: try FieldReader.list(raw.pointee.n_request_ids, raw.pointee.request_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.ReturnTaskRequest.request_ids") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.requestIDs.reversed() { writer.text(2, element) }
         if !self.taskToken.isEmpty { writer.bytes(1, self.taskToken) }
     }
 }

@@ -30,6 +30,7 @@ struct OfferedPollers {
 
     var count: Int { pollers.count }
     var values: [OfferedPoller] { Array(pollers.values) }
+    var requestIDs: [String] { pollers.keys.map(\.id.text).ordered() }
 
     subscript(requestID: String) -> OfferedPoller? {
         get { pollers[Key(id: UTF8Key(requestID))] }
@@ -38,6 +39,13 @@ struct OfferedPollers {
 
     mutating func removeValue(forKey requestID: String) -> OfferedPoller? {
         pollers.isEmpty ? nil : pollers.removeValue(forKey: Key(id: UTF8Key(requestID)))
+    }
+
+    /// Ends the offer of a worker that still waits. An abandoned offer stays.
+    mutating func takeWaiting(_ requestID: String) -> Poller? {
+        guard !pollers.isEmpty, case .waiting(let poller)? = self[requestID] else { return nil }
+        self[requestID] = nil
+        return poller
     }
 
     /// Returns a new request id. For a forwarded poll it begins with the poll's id, by which the next leader recognizes the poll.

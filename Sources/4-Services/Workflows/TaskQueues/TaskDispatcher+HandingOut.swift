@@ -51,10 +51,11 @@ extension TaskDispatcher {
 
     /// Ends the proposal of a hand-out, and returns whether the poll has got nothing. It still waits then, unless there is an error.
     private func hasMissed(_ requestID: String, _ poller: Poller, _ error: CommandError?) -> Bool {
-        guard offered.removeValue(forKey: requestID) != nil else { return false }
+        guard offered.takeWaiting(requestID) != nil else { return false }
         guard let error else { return true }
         reached("the proposal of a hand-out fails")
-        if poller.call.callID.isEmpty { abandonOffer(requestID) }
+        // A forwarded poll comes again for its task, unless a slow disk outlasts its worker's patience.
+        if poller.call.callID.isEmpty || group.isSlow { abandonOffer(requestID) }
         poller.end().fail(error)
         return true
     }
@@ -169,17 +170,9 @@ extension TaskDispatcher {
     /// The command has been applied, or nobody knows. Workers who got nothing wait on.
     private func settle(_ offers: [TaskOffer], isKnown: Bool) {
         for offer in offers {
-            guard case .waiting(let poller)? = offered.removeValue(forKey: offer.requestID) else { continue }
+            guard let poller = offered.takeWaiting(offer.requestID) else { continue }
             if !isKnown { abandonOffer(offer.requestID) }
             pollAgain(poller)
-        }
-    }
-
-    /// The command may be applied yet, if it ever is: as long as a leader looks for what became of it.
-    private func abandonOffer(_ requestID: String) {
-        offered[requestID] = .released
-        _ = node.clock.schedule(after: .seconds(60)) { [weak weakTarget] in
-            if case .released? = weakTarget?.object.offered[requestID] { weakTarget?.object.offered[requestID] = nil }
         }
     }
 
@@ -209,7 +202,9 @@ extension TaskDispatcher {
         case .released?:
             reached("a task is handed to an offer that was given up")
             returns.requeue(token)
-        case nil: claim(token, requestID)
+        case nil:
+            returns.foreign.add(token, for: requestID)
+            claim(token, requestID)
         }
     }
 

@@ -39,6 +39,7 @@ package final class TaskDispatcher {
     private var term: UInt64 = 0
     /// Workers that may get a task by a command under way, by the request ids of their polls.
     var offered = OfferedPollers()
+    var nextWithdrawalAt: Nanoseconds = 0
     /// The tasks of forwarded polls. A node forwards a poll again when it loses the answer or the leader.
     var recentTasks = RecentTasks()
     package lazy var workers = WorkerList(limits: node.limits.node)
@@ -351,7 +352,7 @@ package final class TaskDispatcher {
         followLeader()
         batcher.flush()
         carriedQueries.dropExpired(now: now)
-        guard isLeading else { return }
+        guard isLeading else { return withdrawStrandedOffers() }
         let stickySpan = Nanoseconds.milliseconds(node.limits.node.stickyQueueMilliseconds)
         for key in watched.ordered() {
             watched.remove(key)

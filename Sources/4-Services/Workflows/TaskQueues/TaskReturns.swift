@@ -9,6 +9,7 @@ import RaftoralRouter
 /// A second return of a token does nothing.
 final class TaskReturns {
     weak var router: Router?
+    var foreign = ForeignHandOuts()
     private let group: any Group
     private let machine: EngineMachine
 
@@ -30,8 +31,15 @@ final class TaskReturns {
         requeue(token)
     }
 
+    /// Precondition: this node will deliver no task of these offers.
+    func askLeader(toRequeue requestIDs: [String]) {
+        let request = ReturnTaskRequest(requestIDs: requestIDs.suffix(ForeignHandOuts.countMax))
+        router?.call(request, timeout: .seconds(1)) { _ in }
+    }
+
     func returnTask(_ call: any ServiceCall, _ request: ReturnTaskRequest) {
         requeue(encoded: request.taskToken)
+        if !request.requestIDs.isEmpty { for token in foreign.take(Set(request.requestIDs)) { requeue(token) } }
         call.respond(MessageResponse(success: true))
     }
 

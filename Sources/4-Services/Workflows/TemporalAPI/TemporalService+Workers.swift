@@ -69,6 +69,14 @@ extension TemporalService {
         for place in request.commands.indices where request.commands[place].hasLongDurations {
             completion.commands[place].shortenDurations()
         }
+        // If this response were lost, nobody could return an eager attempt, and no retry would replace it.
+        for place in request.commands.indices {
+            guard case .scheduleActivityTaskCommandAttributes(var activity) = completion.commands[place].attributes,
+                activity.requestEagerExecution, activity.retryPolicy?.maximumAttempts == 1
+            else { continue }
+            activity.requestEagerExecution = false
+            completion.commands[place].attributes = .scheduleActivityTaskCommandAttributes(activity)
+        }
         let command = ExecutionCommand.CompleteWorkflowTask(
             token: token, request: completion, functions: functions(startedBy: completion.commands, call))
         execute(.completeWorkflowTask(command), for: call) { result in

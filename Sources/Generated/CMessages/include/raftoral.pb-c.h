@@ -890,10 +890,15 @@ struct  Raftoral__ReturnTaskRequest
 {
   ProtobufCMessage base;
   ProtobufCBinaryData task_token;
+  /*
+   * of hand-outs that a former leader cannot apply, and will never deliver
+   */
+  size_t n_request_ids;
+  char **request_ids;
 };
 #define RAFTORAL__RETURN_TASK_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__return_task_request__descriptor) \
-    , {0,NULL} }
+    , {0,NULL}, 0,NULL }
 
 
 struct  Raftoral__FindTaskRequest

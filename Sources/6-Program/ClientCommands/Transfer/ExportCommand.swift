@@ -27,6 +27,8 @@ package struct ExportCommand: ClientCommand {
     var allowWaitingActions = false
     @Option(help: "The export of a move, after its import. Its held runs are deleted here.") var finish: String?
     @Flag(help: "Let the runs that --move with this query holds continue here.") var undo = false
+    @Flag(help: "With --undo: also release runs whose timeouts expired during the move, which can fail them.")
+    var allowTimeouts = false
     @Flag("--yes -y", help: "With --finish and --undo: do not ask.") var yes = false
 
     package init() {}
@@ -41,6 +43,7 @@ package struct ExportCommand: ClientCommand {
         }
         guard !force || move else { throw UsageError("--force needs --move.") }
         guard !allowWaitingActions || move else { throw UsageError("--allow-waiting-actions needs --move.") }
+        guard !allowTimeouts || undo else { throw UsageError("--allow-timeouts needs --undo.") }
         guard out != "-" || format != .histories else {
             throw UsageError("--format histories needs a folder as --out.")
         }
@@ -65,7 +68,11 @@ package struct ExportCommand: ClientCommand {
                     ? "if another cluster has imported the held runs, to delete them here"
                     : "if no other cluster continues the held runs, to release them here"
                 if !yes { try await context.requireConsent(purpose) }
-                if let finish { try await export.finish(finish) } else { try await export.undo() }
+                if let finish {
+                    try await export.finish(finish)
+                } else {
+                    try await export.undo(keepsOverdue: !allowTimeouts)
+                }
             }
             return export.report
         }

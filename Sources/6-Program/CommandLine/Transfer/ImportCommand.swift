@@ -107,7 +107,8 @@ struct ImportCommand: ClientCommand {
             let selection = FileSelection(
                 path: from, namespace: source.fromNamespace ?? namespace, query: query, workflowID: workflowID ?? "")
             return try await FileImport(selection, target: target, context: context, openBackup: BackupRuns.open).run(
-                from: FileImport.source(at: from), checksOnly: check, allowsRename: allowRename)
+                from: FileImport.source(at: from), checksOnly: check, allowsRename: allowRename,
+                allowsTimeouts: allowTimeouts)
         }
         let cutover = try Cutover(source: temporal, target: target, context: context, options: cutoverOptions)
         return try await check ? cutover.check() : cutover.run()

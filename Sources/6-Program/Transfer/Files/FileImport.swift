@@ -18,6 +18,7 @@ package final class FileImport {
     private var report = ImportReport()
     private var presentCount = 0
     private var expiredCount = 0
+    private var overdueCount = 0
     private var swiftCount = 0
     private var seenCount = 0
     /// The journal names a move by its path and this, because its notes end with the import.
@@ -27,6 +28,8 @@ package final class FileImport {
     /// That import has also ended, or the move is from this namespace. So what the cluster lacks may have run here, and been deleted or moved on.
     private var isFinished = false
     private var children: AwaitedChildren?
+    /// Nil if the operator accepts timeouts.
+    private var overdue: OverdueRuns?
 
     package init(
         _ selection: FileSelection, target: ImportTarget, context: TransferContext, openBackup: @escaping BackupOpener
@@ -44,7 +47,10 @@ package final class FileImport {
         return String(cString: absolute)
     }
 
-    package func run(from source: String, checksOnly: Bool, allowsRename: Bool = false) async throws -> ImportReport {
+    package func run(from source: String, checksOnly: Bool, allowsRename: Bool = false, allowsTimeouts: Bool = false)
+        async throws -> ImportReport
+    {
+        overdue = allowsTimeouts ? nil : OverdueRuns()
         (report.namespace, report.source) = (target.namespace, source)
         let namespace = try await target.call(
             Temporal.DescribeNamespaceRequest(namespace: target.namespace), tolerating: [.notFound])
@@ -88,6 +94,9 @@ package final class FileImport {
         if checksOnly {
             report.outcome = .checked
             try await copy(supply, by: target.check)
+            for run in overdue?.runs(at: context.environment.clock.wallMilliseconds) ?? [] {
+                report.add(.timeout, workflowID: run.workflowID, runID: run.runID, run.problem)
+            }
         } else if report.problemCount > 0 {
             report.outcome = .stopped
             return report
@@ -161,16 +170,23 @@ package final class FileImport {
                 )
                 return
             }
+            try await overdue?.keepHeld(on: target)
         }
         try await target.release()
         if let settings {
-            for loss in try await ScheduleMove(settings, target: target, context).resume(from: nil) {
+            let schedules = ScheduleMove(settings, target: target, context)
+            for loss in try await schedules.resume(from: nil, reportsMissed: overdue != nil) {
                 report.add(.setting, loss)
             }
         }
         try await target.update(phase: .done)
         let record = target.record
-        if !isRepetition, record.releasedCount < report.running { report.add(.missing, Self.lossProblem) }
+        let kept = report.running > 0 || settings != nil ? try await OverdueRuns.held(on: target) : []
+        for run in kept { report.add(.timeout, workflowID: run.workflowID, runID: run.runID, run.problem) }
+        overdueCount = min(kept.count, Int(record.heldCount))
+        if !isRepetition, record.releasedCount < report.running - overdueCount {
+            report.add(.missing, Self.lossProblem)
+        }
         (report.running, report.ended, report.held) = (
             Int(record.releasedCount), Int(record.endedCount), Int(record.heldCount)
         )
@@ -206,7 +222,10 @@ package final class FileImport {
         }
         switch result.outcome {
         case .ended: report.ended += 1
-        case .held: if run.stage == .fenced { report.running += 1 } else { report.held += 1 }
+        case .held where run.stage == .fenced:
+            report.running += 1
+            try overdue?.add(run)
+        case .held: report.held += 1
         case .expired: expiredCount += 1
         case .present where run.stage == .fenced && !isRepetition:
             report.add(
@@ -233,9 +252,9 @@ package final class FileImport {
     }
 
     private func addWarnings() {
-        if report.held > 0, report.outcome != .stopped {
+        if report.held > overdueCount, report.outcome != .stopped {
             report.warn(
-                "Running runs that may have continued elsewhere arrive held: \(report.held). Their steps may repeat, or have been undone since. "
+                "Running runs that may have continued elsewhere arrive held: \(report.held - overdueCount). Their steps may repeat, or have been undone since. "
                     + "When they run nowhere else, release them with 'raftoral import --namespace \(target.namespace) --held release'."
             )
         }

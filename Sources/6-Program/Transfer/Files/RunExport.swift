@@ -25,6 +25,8 @@ package final class RunExport {
     private let query: String
     private let context: TransferContext
     private var queues: Set<String> = []
+    /// The first deadline of the runs that the move holds.
+    private var earliest: (workflowID: String, deadline: FixedDeadline)?
 
     package init(from cluster: ImportTarget, query: String, context: TransferContext) {
         (self.cluster, self.query, self.context) = (cluster, query, context)
@@ -76,6 +78,12 @@ package final class RunExport {
         (manifest.runCount, manifest.settings) = (report.running + report.ended, try settings.json())
         try await work.run { [manifest] in try writer.finish(manifest) }
         guard isMove else { return }
+        if let earliest {
+            let seconds = max(0, earliest.deadline.milliseconds - context.environment.clock.wallMilliseconds) / 1_000
+            context.reporter.warn(
+                "import within \(seconds) s, before \(earliest.deadline.name) expires in workflow '\(earliest.workflowID)'"
+            )
+        }
         try await pages(.unheld) { page in
             for run in page.runs {
                 fail(
@@ -93,6 +101,11 @@ package final class RunExport {
         for run in runs where !unwritten.contains(where: { $0.runID == run.runID }) {
             if run.stage == .unspecified { report.ended += 1 } else { report.running += 1 }
             let found = try Temporal.DescribeWorkflowExecutionResponse(decoding: run.description)
+            if run.stage == .exported, let deadline = found.firstDeadline(after: run.heldMilliseconds),
+                deadline.milliseconds < earliest?.deadline.milliseconds ?? .max
+            {
+                earliest = (run.workflowID, deadline)
+            }
             let names =
                 [found.executionConfig?.taskQueue] + found.pendingActivities.map { $0.activityOptions?.taskQueue }
             for case let queue? in names where queues.count < Self.queueCountMax { queues.insert(queue.name) }
@@ -190,15 +203,32 @@ package final class RunExport {
     }
 
     /// Lets the runs that the move holds, and its schedules, continue.
-    package func undo() async throws {
+    /// - Parameter keepsOverdue: runs stay held if one of their timeouts has expired during the hold.
+    package func undo(keepsOverdue: Bool = false) async throws {
         try await cluster.read()
         guard cluster.record.gate?.closure != .exported else {
             throw TransferFailure(
                 "the move of namespace '\(cluster.namespace)' is finished: move it back from the other cluster")
         }
         try await cluster.setGate { if query.isEmpty, $0.closure == .exporting { $0.closure = .open } }
-        try await pages(.held) { try await resolve($0.runs, deletes: false) }
+        try await pages(.held) { page in
+            try await resolve(keepsOverdue ? withoutOverdue(page.runs) : page.runs, deletes: false)
+        }
         try await NamespaceSettings.resumeSchedules(query: query, on: cluster, context)
+    }
+
+    private func withoutOverdue(_ runs: [TransferredRun]) async throws -> [TransferredRun] {
+        try await context.map(runs) { [self] run -> TransferredRun? in
+            let description = try await cluster.describe(workflowID: run.workflowID, runID: run.runID)?.value
+            guard let deadline = description?.firstDeadline(after: run.heldMilliseconds),
+                deadline.milliseconds <= context.environment.clock.wallMilliseconds
+            else { return run }
+            fail(
+                run.workflowID, run.runID,
+                "\(deadline.name) expired during the move, so the run stays held. --undo --allow-timeouts lets the timeout fire"
+            )
+            return nil
+        }.compactMap { $0 }
     }
 
     /// Deletes the held runs that the export has. A later attempt of the move may hold further runs, which are in no file.

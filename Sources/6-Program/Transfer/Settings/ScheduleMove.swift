@@ -147,8 +147,11 @@ extension NamespaceSettings {
     package static func resumeSchedules(query: String, on server: any NamespaceClient, _ context: TransferContext)
         async throws
     {
-        try await context.each(SourceSchedule.ids(on: server), showing: "Resuming schedules") {
-            try await SourceSchedule.resume($0, by: ScheduleMove.export(query), on: server, context)
+        try await context.each(SourceSchedule.ids(on: server), showing: "Resuming schedules") { id in
+            guard try await SourceSchedule.resume(id, by: ScheduleMove.export(query), on: server, context) else {
+                return
+            }
+            context.reporter.warn("schedule '\(id)' skips any times within its pause: backfill them if you need them")
         }
     }
 }

@@ -78,7 +78,7 @@ package final class ImportUndo {
             source?.requireAuthority = { [target] in try await target.update() }
             try await target.update(phase: .undoing)
             if record.closesNamespace { try await target.close() }
-            if let source { try await resumeRuns(on: source) }
+            if let source { try await resumeRuns(on: source) } else { try await discardOverdueRuns() }
             // The schedules of a plain copy wait for good, and look like those of earlier imports.
             if source != nil || record.closesNamespace { try await resumeSchedules() }
             // A reset of the earlier undo must not meet the next move.
@@ -119,6 +119,12 @@ package final class ImportUndo {
             }
         }
         return preview
+    }
+
+    /// The old cluster still has their originals. Those of an earlier import refuse the mark, and stay.
+    private func discardOverdueRuns() async throws {
+        let runs = try await OverdueRuns.held(on: target)
+        try await target.mark(runs.map { HeldRun(workflowID: $0.workflowID, runID: $0.runID, stage: .undone) })
     }
 
     private func isLeft(_ run: HeldRun) -> Bool {

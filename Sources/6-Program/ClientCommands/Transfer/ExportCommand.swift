@@ -23,7 +23,7 @@ package struct ExportCommand: ClientCommand {
     @Flag(help: "Hold the running runs and pause the schedules first, so that another cluster can continue them.")
     var move = false
     @Flag(help: "With --move: also hold runs of which a worker has a task.") var force = false
-    @Flag(help: "With --move: accept that waiting triggers and backfills run here, beside the moved runs.")
+    @Flag(help: "With --move: accept that waiting triggers and backfills do not move.")
     var allowWaitingActions = false
     @Option(help: "The export of a move, after its import. Its held runs are deleted here.") var finish: String?
     @Flag(help: "Let the runs that --move with this query holds continue here.") var undo = false

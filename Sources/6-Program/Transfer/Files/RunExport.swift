@@ -116,7 +116,7 @@ package final class RunExport {
 
     // MARK: - Moving
 
-    /// A schedule would start its waiting triggers and backfills here when `finish` deletes the run that they wait for.
+    /// Waiting triggers and backfills cannot move, because the API does not show their times.
     package func requireNoWaitingActions() async throws {
         let now = context.environment.clock.wallMilliseconds / 1_000
         for schedule in try await SourceSchedule.all(on: cluster, context) {
@@ -241,12 +241,15 @@ package final class RunExport {
         guard let manifest = supply.manifest, manifest.isMove, manifest.namespace.isExactly(cluster.namespace) else {
             throw wrong
         }
+        let moved = try NamespaceSettings(json: manifest.settings).schedules.filter {
+            $0.pause(by: ScheduleMove.export(manifest.query)) != nil
+        }
+        for schedule in moved { try await schedule.dropWaitingActions(on: cluster) }
         while let batch = try await work.run({ try supply.next() }) {
             for run in batch.omitted { fail(run.workflowID, run.runID, run.problem) }
             try await resolve(batch.runs.filter { $0.stage == .fenced }, deletes: true)
         }
-        for schedule in try NamespaceSettings(json: manifest.settings).schedules
-        where report.problems == 0 && schedule.pause(by: ScheduleMove.export(manifest.query)) != nil {
+        for schedule in moved where report.problems == 0 {
             try await schedule.retire(on: cluster, context)
         }
         var isOver = manifest.query.isEmpty && report.problems == 0

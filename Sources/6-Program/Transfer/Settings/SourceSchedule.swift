@@ -10,6 +10,7 @@ import RaftoralTransport
 package struct SourceSchedule {
     /// How long an import waits until the source shows a schedule as paused.
     static let pauseSecondsMax: UInt64 = 60
+    private static let retiredNotes = "Moved by raftoral (finished). It continues in another cluster"
 
     package let id: String
     var description: Temporal.DescribeScheduleResponse
@@ -139,8 +140,22 @@ package struct SourceSchedule {
     /// The move is finished, so the next one with the same query neither takes nor resumes this schedule.
     func retire(on server: any NamespaceClient, _ context: TransferContext) async throws {
         guard hasMoved, try await Self.read(id, on: server)?.state.notes == state.notes else { return }
-        try await patch(
-            .init(pause: "Moved by raftoral (finished). It continues in another cluster"), on: server, context)
+        try await patch(.init(pause: Self.retiredNotes), on: server, context)
+    }
+
+    /// Replaces the original by a retired schedule if actions still wait in it, because no call removes them. They would start
+    /// when its held run is deleted, although the import has taken them over or has asked the operator to repeat them.
+    func dropWaitingActions(on server: any NamespaceClient) async throws {
+        guard let current = try await Self.read(id, on: server), current.hasMoved, current.state.notes == state.notes,
+            current.info.bufferSize > 0, var retired = current.description.schedule
+        else { return }
+        retired.state?.notes = Self.retiredNotes
+        try await server.call(
+            Temporal.DeleteScheduleRequest(namespace: server.namespace, scheduleID: id), tolerating: [.notFound])
+        try await server.call(
+            Temporal.CreateScheduleRequest(
+                namespace: server.namespace, scheduleID: id, schedule: retired, memo: current.description.memo,
+                searchAttributes: current.ownAttributes), tolerating: [.alreadyExists])
     }
 
     private func patch(_ patch: Temporal.SchedulePatch, on server: any NamespaceClient, _ context: TransferContext)

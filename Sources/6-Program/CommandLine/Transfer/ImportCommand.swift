@@ -36,7 +36,10 @@ struct ImportCommand: ClientCommand {
         false
     @Flag(help: "Accept that timeouts and catch-up windows end in the pause, which can fail workflows.")
     var allowTimeouts = false
-    @Flag(help: "Move schedules with waiting triggers or backfills. Their runs stay held until you release them.")
+    @Flag(
+        help:
+            "Move schedules with waiting triggers or backfills. Their runs arrive held. With --undo they all run at once."
+    )
     var allowWaitingActions = false
     @Option(help: "An activity type that clients complete. Its attempts move as started. May be repeated.")
     var asyncActivity: [String] = []
@@ -101,7 +104,7 @@ struct ImportCommand: ClientCommand {
         defer { temporal?.close() }
         if undo {
             return try await ImportUndo(source: temporal, target: target, context: context).run(
-                checksOnly: check, asks: !yes)
+                checksOnly: check, asks: !yes, allowsOverlap: allowWaitingActions)
         }
         guard let temporal else {
             let selection = FileSelection(

@@ -126,8 +126,8 @@ struct FencedRun {
             == .workflowExecutionPaused
     }
 
-    func risks() async throws -> [String] {
-        let (found, resetID) = (try await original(), Self.resetEventID(in: events[...]) ?? 0)
+    func risks(_ found: Temporal.DescribeWorkflowExecutionResponse) -> [String] {
+        let resetID = Self.resetEventID(in: events[...]) ?? 0
         var risks = found.startedActivities.map {
             "the attempt of activity '\($0.activityID)' that is under way would run again"
         }

@@ -48,7 +48,7 @@ package final class ImportUndo {
         (self.source, self.target, self.context) = (source, target, context)
     }
 
-    package func run(checksOnly: Bool, asks: Bool) async throws -> ImportReport {
+    package func run(checksOnly: Bool, asks: Bool, allowsOverlap: Bool) async throws -> ImportReport {
         guard let record = try await target.read() else {
             throw TransferFailure("namespace '\(target.namespace)' has no import to undo: check --namespace")
         }
@@ -62,9 +62,13 @@ package final class ImportUndo {
         }
         var preview = ImportReport(outcome: .checked)
         if let source, record.phase == .copying || record.phase == .undoing {
-            preview = try await self.preview(on: source)
+            preview = try await self.preview(on: source, allowsOverlap: allowsOverlap || record.phase == .undoing)
         }
         if checksOnly { return preview }
+        guard preview.problemCount == 0 else {
+            preview.outcome = .stopped
+            return preview
+        }
         if source != nil { context.reporter.note(Self.caveats) }
         for warning in preview.warnings { context.reporter.warn(warning) }
         if asks { try await context.requireConsent("to undo the import into namespace '\(target.namespace)'") }
@@ -107,16 +111,24 @@ package final class ImportUndo {
     // MARK: - Runs
 
     /// Names what the resets would repeat or lose.
-    private func preview(on source: TemporalSource) async throws -> ImportReport {
+    private func preview(on source: TemporalSource, allowsOverlap: Bool) async throws -> ImportReport {
+        var actions = FencedActions(scheduleIDs: try await SourceSchedule.ids(on: target))
         var preview = ImportReport(outcome: .checked)
         try await target.heldRuns { page in
             try await context.each(page.filter(isLeft)) { [self] held in
                 let run = try await FencedRun(held, on: source)
                 guard run.importID != nil || run.isEndedByParent else { return }
-                for risk in try await run.risks() { preview.warn("workflow '\(held.workflowID)': \(risk)") }
+                let original = try await run.original()
+                actions.add(original.info)
+                for risk in run.risks(original) { preview.warn("workflow '\(held.workflowID)': \(risk)") }
                 preview.running += 1
                 context.reporter.progress("Checking fenced runs", done: preview.running, of: nil)
             }
+        }
+        for (run, cause) in actions.startedByFences where !allowsOverlap {
+            preview.add(
+                .uncertain, workflowID: run.workflowID, runID: run.runID,
+                "\(cause). An undo would run both at the same time: finish the import, or give --allow-waiting-actions")
         }
         return preview
     }

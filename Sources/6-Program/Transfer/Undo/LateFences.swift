@@ -38,7 +38,7 @@ struct LateFences {
         guard run.importID == target.record.id || parentRunID != nil && run.isEndedByParent || isCancelled else {
             return
         }
-        for risk in try await run.risks() { report.warn("\(name.text): \(risk)") }
+        for risk in run.risks(try await run.original()) { report.warn("\(name.text): \(risk)") }
         var doubts: [String] = []
         let problem = try await run.resume(context) { doubts.append($0) }
         for text in doubts + [problem].compactMap({ $0 }) {

@@ -85,7 +85,7 @@ def test_a_copy_has_the_same_histories_and_arrives_held(old, new):
     (line,) = old.lines("--query", "ExecutionStatus = 'Completed'")
     assert (line["workflowId"], line["workflowType"], line["status"]) == ("done", "Order", "WORKFLOW_EXECUTION_STATUS_COMPLETED")
 
-    assert "no export of a move" in old.run("export", "--finish", "all.jsonl", "--yes", code=1)[1]
+    assert "not written by 'export --move'" in old.run("export", "--finish", "all.jsonl", "--yes", code=1)[1]
     report = new.take("all.jsonl")
     assert counts(report) == (0, 1, 2) and "steps may repeat" in str(report["warnings"])
     assert new.events("done") == old.events("done") and new.events("large") == old.events("large")

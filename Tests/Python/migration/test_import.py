@@ -114,7 +114,7 @@ def test_an_attempt_delays_every_fence_unless_it_is_forced(move):
     move.there("idle").start()
     move.until_listed(3)
     with proxied(move):
-        assert "under way" in str(move.report("--yes", "--force", "--query", "WorkflowId = 'forced'")["warnings"])
+        assert "was running when" in str(move.report("--yes", "--force", "--query", "WorkflowId = 'forced'")["warnings"])
         move.here().call("RespondActivityTaskCompletedById", workflow_id="forced", activity_id="a")
         program = move.launch("--yes")
         wait_for("the command waits", lambda: "Waiting for activity 'a' of workflow 'order'" in program.err.text)

@@ -17,16 +17,16 @@ package struct ExportCommand: ClientCommand {
     @Include package var options: ClientOptions
     @Include var namespace: NamespaceOption
     @Option(help: "The folder or the file to write, or - for standard output.", completion: .file) var out: String?
-    @Option(help: "histories: a folder for replayers. lines: one run a line. (default: lines for - and *.jsonl)")
+    @Option(help: "histories: a folder for replayers. lines: one run per line. (default: lines for - and *.jsonl)")
     var format: Format?
     @Option("--query -q", help: "Only the runs that match this filter.") var query = ""
     @Flag(help: "Hold the running runs and pause the schedules first, so that another cluster can continue them.")
     var move = false
-    @Flag(help: "With --move: also hold runs of which a worker has a task.") var force = false
+    @Flag(help: "With --move: also hold runs while a worker is processing their tasks.") var force = false
     @Flag(help: "With --move: accept that waiting triggers and backfills do not move.")
     var allowWaitingActions = false
-    @Option(help: "The export of a move, after its import. Its held runs are deleted here.") var finish: String?
-    @Flag(help: "Let the runs that --move with this query holds continue here.") var undo = false
+    @Option(help: "Delete the held runs of this export, after another cluster has imported it.") var finish: String?
+    @Flag(help: "Abort the --move with the same query, and resume its runs here.") var undo = false
     @Flag(help: "With --undo: also release runs whose timeouts expired during the move, which can fail them.")
     var allowTimeouts = false
     @Flag("--yes -y", help: "With --finish and --undo: do not ask.") var yes = false
@@ -78,7 +78,7 @@ package struct ExportCommand: ClientCommand {
         }
         show(report)
         if report.problems > 0 {
-            throw ClientFailure("runs with a problem, which the lines above name: \(report.problems)")
+            throw ClientFailure("runs with a problem (see above): \(report.problems)")
         }
     }
 

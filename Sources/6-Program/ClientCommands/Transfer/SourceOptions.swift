@@ -34,10 +34,10 @@ package struct SourceOptions: ArgumentGroup {
 
     package func validate() throws {
         guard (1...1_000_000).contains(fromRate) else {
-            throw UsageError("--from-rate is from 1 to 1000000 calls a second.")
+            throw UsageError("--from-rate must be between 1 and 1000000 calls per second.")
         }
         guard (fromTlsCert == nil) == (fromTlsKey == nil) else {
-            throw UsageError("--from-tls-cert and --from-tls-key need each other.")
+            throw UsageError("--from-tls-cert and --from-tls-key must be given together.")
         }
     }
 

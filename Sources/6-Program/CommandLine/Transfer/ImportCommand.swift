@@ -23,37 +23,38 @@ struct ImportCommand: ClientCommand {
     @Include var scope: NamespaceOption
     @Option("--query -q", help: "A filter that selects the runs, such as \"WorkflowType = 'Order'\".")
     var query = ""
-    @Option("--workflow-id", help: "One workflow of an export, of a backup, or of the held runs.")
+    @Option("--workflow-id", help: "Select one workflow from an export, a backup, or the held runs.")
     var workflowID: String?
     @Flag(help: "Only read, and report the obstacles and the expected pause.") var check = false
     @Flag("--yes -y", help: "Do not ask for confirmation.") var yes = false
     @Flag(help: "Do not wait for the source's workers and their attempts.") var force = false
     @Option(help: "Run only one phase of a move from Temporal.") var phase: CutoverOptions.Phase?
-    @Flag(help: "Show where the move into the namespace stands.") var status = false
+    @Flag(help: "Show the progress of the move into the namespace.") var status = false
     @Flag(help: "Open a namespace that an undone import, or a move to another cluster, has left closed.") var open =
         false
     @Flag(help: "Move running workflows into a namespace with another name, which can break them.") var allowRename =
         false
-    @Flag(help: "Accept that timeouts and catch-up windows end in the pause, which can fail workflows.")
+    @Flag(help: "Let timeouts and catch-up windows expire during the move, which can fail workflows.")
     var allowTimeouts = false
     @Flag(
         help:
             "Move schedules with waiting triggers or backfills. Their runs arrive held. With --undo they all run at once."
     )
     var allowWaitingActions = false
-    @Option(help: "An activity type that clients complete. Its attempts move as started. May be repeated.")
+    @Option(help: "An activity type that completes asynchronously. Its running attempts move, too. May be repeated.")
     var asyncActivity: [String] = []
     @Option(
         help: .duration(
-            "Terminate nothing until no worker has polled for this long. Default: 70s, or 0 after a question."),
+            "Terminate nothing until no worker has polled for this long. Default: 70s, or 0 if you confirm at a prompt."
+        ),
         transform: TimeSpan.precise)
     var quietTime: TimeSpan?
     @Option(
         help: .duration("The longest wait for attempts, clients and lists in the pause. Default: 10m."),
         transform: TimeSpan.precise)
     var wait: TimeSpan?
-    @Flag(help: "Give up an unfinished import, and resume its runs on the source.") var undo = false
-    @Option(help: "Act on the runs that have stayed held.") var held: HeldRunsAction?
+    @Flag(help: "Abort an unfinished import, and resume its runs on the source.") var undo = false
+    @Option(help: "List, release or delete the runs that are still held.") var held: HeldRunsAction?
     @Flag(help: "The same as --output json.") var json = false
     @Include(title: "The source") var source: SourceOptions
     @Include var options: ClientOptions

@@ -193,7 +193,7 @@ package struct Cutover {
             : try catalog.movedTypes(after: expiry * 1_000, trustsCopies: target.record.phase == .done)
         try preview(openTypes: openTypes)
         if options.questions == .first || options.questions == .all && !isUnfinished {
-            try await context.requireConsent(options.questions == .all ? "to begin the copy" : "to go on")
+            try await context.requireConsent(options.questions == .all ? "to begin the copy" : "to continue")
         }
         if isRepetition {
             try await settings.copy()
@@ -300,7 +300,7 @@ package struct Cutover {
     private func askToRelease() async throws {
         for problem in sides.report.problems { context.reporter.warn("\(problem.workflowID): \(problem.message)") }
         try await ask(
-            "to release \(try catalog.count(RunFilter.state(.fenced))) workflows here, after which there is no way back"
+            "to release \(try catalog.count(RunFilter.state(.fenced))) workflows here, which cannot be undone"
         )
     }
 
@@ -313,7 +313,7 @@ package struct Cutover {
             try await list()
             guard try await survey() else { throw Sides.Stop() }
             try await sides.each(RunFilter.open) {
-                sides.add(.stillRunning, $0.name, "it has begun after the switch: repeat --phase switch")
+                sides.add(.stillRunning, $0.name, "it started after the switch: repeat --phase switch")
             }
             if try catalog.count(RunFilter.open) > 0 { throw Sides.Stop() }
             try await EndedRuns(sides: sides).copyAll()

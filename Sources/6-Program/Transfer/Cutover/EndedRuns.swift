@@ -26,7 +26,7 @@ struct EndedRuns {
             .timeout, ForeignName(), "runs end on the source faster than they are copied: raise --from-rate")
     }
 
-    /// Copies the runs that end while `work` lasts. Its argument throws once the copying has failed.
+    /// Copies the runs that end while `work` lasts. Its argument throws once the copy has failed.
     func keepUp(during work: @escaping (_ check: () throws -> Void) async throws -> Void) async throws {
         let clock = sides.context.environment.clock
         var (isOver, outcome, dueAt) = (false, Result<Void, any Error>.success(()), clock.now + .seconds(2))
@@ -46,7 +46,7 @@ struct EndedRuns {
                 }
             } catch {
                 outcome = .failure(error)
-                sides.context.reporter.warn("the copying has failed, so do not switch now: \(error)")
+                sides.context.reporter.warn("the copy has failed, so do not switch now: \(error)")
                 throw error
             }
         }
@@ -117,7 +117,7 @@ struct EndedRuns {
             {
                 sides.add(
                     .missing, run.name,
-                    "it is older than an earlier retention of the namespace here: a new namespace would take it")
+                    "it is older than an earlier retention of the namespace here: import it into a new namespace")
             }
             try sides.catalog.set(run.name, result.outcome == .expired ? .expired : .copied)
         }

@@ -146,7 +146,8 @@ final class FamilyMove {
     private func take(_ run: SourceRun, below parent: Member?, mayWait: Bool) async throws -> Member? {
         let (state, parentIsFenced) = (try sides.catalog.state(of: run.name), parent?.isFenced == true)
         if parentIsFenced, run.hasObeyedPolicy {
-            doubt = "the fence has asked \(run.name.text) to cancel, and a worker of the source has acted on that"
+            doubt =
+                "terminating the parent requested the cancellation of \(run.name.text), and a worker on the source has acted on it"
         }
         if state == .copied || state == .left && !run.isRunning { return nil }
         if let parent, !parentIsFenced, run.isTerminatedByParent || run.isCancelRequested,
@@ -187,7 +188,8 @@ final class FamilyMove {
             if state?.isFenced == true { return }
             if run.unansweredSignalCount > 0 {
                 problem = (
-                    .uncertain, "its signal to another workflow was under way at the fence. A release sends it again"
+                    .uncertain,
+                    "its signal to another workflow was in flight when the import terminated it. A release sends the signal again"
                 )
             } else if let lost = try await sides.lostMessage(of: run) {
                 problem = (.uncertain, lost)
@@ -195,13 +197,14 @@ final class FamilyMove {
                 time / 1_000 >= sides.target.record.beganMilliseconds
             {
                 problem = (
-                    .timeout, "an activity or a child has timed out in the pause. A release passes that to the workflow"
+                    .timeout,
+                    "an activity or a child timed out during the pause. The workflow gets that failure if you release it"
                 )
             }
             let awaited = sides.awaitedAttempts(of: run).first
             if let activity = awaited ?? run.startedActivities.first {
                 let text =
-                    "activity '\(activity.activityID)' of \(run.name.text) was under way at the fence: complete it, or it times out"
+                    "activity '\(activity.activityID)' of \(run.name.text) was running when the import terminated the workflow: complete it, or it times out"
                 if sides.isForced || awaited == nil {
                     sides.report.warn(text)
                 } else {
@@ -243,9 +246,9 @@ final class FamilyMove {
             try json.withUnsafeBytes { try file.write($0, at: 0) }
             try file.synchronizeData()
             try environment.disk.synchronizeDirectory(".")
-            return "The read after the fence is in the file \(path)"
+            return "The run's final history is in the file \(path)"
         } catch {
-            return "Only the source has the read after the fence: \(error)"
+            return "Only the source has the run's final history: \(error)"
         }
     }
 

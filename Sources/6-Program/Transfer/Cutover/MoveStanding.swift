@@ -50,7 +50,7 @@ package struct MoveStanding: Encodable {
         case .none, .done, .undone:
             closed
                 ? "The namespace is closed, because its workflows run elsewhere. --open opens it."
-                : "No move is under way."
+                : "No move is in progress."
         }
     }
 }

@@ -32,7 +32,8 @@ struct ReleaseReview {
         }
         for (run, deadline) in deadlines where deadline.milliseconds <= sides.context.environment.clock.wallMilliseconds
         {
-            try await sides.keepHeld(run, .timeout, "\(deadline.name) has ended in the pause. A release lets it fire")
+            try await sides.keepHeld(
+                run, .timeout, "\(deadline.name) expired during the pause. It fires if you release the run")
         }
         while try sides.catalog.count(RunFilter.besideFailed) > 0 {
             try await sides.each(RunFilter.besideFailed) { row in

@@ -194,7 +194,7 @@ final class Sides {
         guard try catalog.state(of: name)?.isHeld == true else { return try catalog.set(name, .left) }
         try await keepHeld(
             name, .vanished,
-            "the source has deleted the run. Only the read before the fence is left, which may lack signals and results"
+            "the source has deleted the run. Only a copy from before its termination is left, which may lack signals and results"
         )
     }
 
@@ -218,7 +218,7 @@ final class Sides {
     func note(queue: String, isInUse: Bool) {
         guard !queues.add(queue, isInUse: isInUse) else { return }
         report.warn(
-            "there are too many task queues to check all for workers and rate limits: check those that no running run uses"
+            "there are too many task queues to check all for workers and rate limits: check the idle ones yourself"
         )
     }
 

@@ -50,7 +50,7 @@ final class Survey {
         try await checkNamespace()
         if checksEndedRuns, busyCount > 0 {
             sides.report.warn(
-                "the import will wait for work that is under way, such as \(work) (runs with such work: \(busyCount))")
+                "the import will wait for work in progress, such as \(work) (runs with such work: \(busyCount))")
         }
     }
 

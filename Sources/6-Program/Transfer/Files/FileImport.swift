@@ -9,7 +9,7 @@ package final class FileImport {
     /// The note of the journal that tells an export from another one under the same path.
     private static let idKey = "export"
     private static let lossProblem =
-        "the cluster has lost runs that it had taken, as by the recovery of a group: repeat the command"
+        "the cluster has lost imported runs, for example in the recovery of a group: repeat the command"
 
     private let target: ImportTarget
     private let context: TransferContext
@@ -247,7 +247,7 @@ package final class FileImport {
         else { return }
         report.warn(
             "The relative '\(run.workflowID)' was running in the file, and stays as it is now. "
-                + "If the deletion has ended or misled it, delete it, too, and repeat the import before the release. "
+                + "If the deletion has ended or affected it, delete it, too, and repeat the import before the release. "
                 + "First read its history: if it has compensated, its copy would count undone steps as done.")
     }
 
@@ -258,10 +258,10 @@ package final class FileImport {
                     + "When they run nowhere else, release them with 'raftoral import --namespace \(target.namespace) --held release'."
             )
         }
-        if presentCount > 0 { report.warn("Runs that the cluster has already stay as they are: \(presentCount).") }
+        if presentCount > 0 { report.warn("Runs that already exist in the cluster are unchanged: \(presentCount).") }
         if expiredCount > 0 {
             report.warn(
-                "Runs that ended before the namespace's retention are left out: \(expiredCount). A new namespace with a longer one takes them."
+                "Runs that ended before the namespace's retention are left out: \(expiredCount). To keep them, import into a new namespace with a longer retention."
             )
         }
         if swiftCount > 0 {

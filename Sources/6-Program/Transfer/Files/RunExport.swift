@@ -235,7 +235,8 @@ package final class RunExport {
     package func finish(_ path: String) async throws {
         let selection = FileSelection(path: path, namespace: "", query: "", workflowID: "")
         let wrong = TransferFailure(
-            "\(path) is no export of a move of namespace '\(cluster.namespace)': give the one that was imported")
+            "\(path) was not written by 'export --move' for namespace '\(cluster.namespace)': give the one that was imported"
+        )
         let (disk, work) = (context.environment.disk, context.environment.work)
         let supply = try await work.run { try RunSupply(selection, disk: disk) { _ in throw wrong } }
         guard let manifest = supply.manifest, manifest.isMove, manifest.namespace.isExactly(cluster.namespace) else {

@@ -74,7 +74,7 @@ struct RunFiles {
             guard let json = try nextObject() else { return count == 0 ? nil : batch }
             if ExportManifest.line(of: json) != nil {
                 if manifest != nil { continue }
-                throw TransferFailure("\(objects?.path ?? "") is an export of its own: give it to --from")
+                throw TransferFailure("\(objects?.path ?? "") is a separate export: give it as --from")
             }
             do {
                 guard let run = try run(from: json) else { continue }
@@ -104,7 +104,7 @@ struct RunFiles {
                 continue
             }
             guard depth < Self.folderDepthMax else {
-                throw TransferFailure("\(path) lies too deep: give --from a folder nearer to it")
+                throw TransferFailure("\(path) is nested too deeply: give one of the subfolders as --from")
             }
             pending += try disk.list(path).reversed().filter { !$0.hasPrefix(".") }.map { (path + "/" + $0, depth + 1) }
         }

@@ -211,8 +211,8 @@ package struct SourceSchedule {
             ? info.bufferSize : try await cursor(at: now, on: server).hiddenCount
         guard count > 0 else { return nil }
         return
-            "schedule '\(id)' has \(count) waiting actions, as of triggers or backfills, which it would start on the source "
-            + "while their predecessor is still running: let them finish, or give --allow-waiting-actions"
+            "schedule '\(id)' has \(count) waiting actions, such as triggers or backfills, "
+            + "which its copy cannot take over: let them finish, or give --allow-waiting-actions"
     }
 
     func loss(at cursor: Cursor?) -> String? {
@@ -232,7 +232,7 @@ package struct SourceSchedule {
         let count = try await timeCount(after: .init(seconds: cursor.seconds), upTo: now - window, on: server)
         guard count > cursor.waitingCount else { return nil }
         return
-            "the pause has outlasted the catch-up window of schedule '\(id)': backfill the times that have no action, "
+            "the pause was longer than the catch-up window of schedule '\(id)': backfill the times that have no action, "
             + "between the Unix times \(cursor.seconds) and \(now - window)"
     }
 }

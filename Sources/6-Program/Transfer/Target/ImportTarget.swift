@@ -138,7 +138,8 @@ package final class ImportTarget: NamespaceClient {
             await context.pause(.milliseconds(50))
             guard try await read()?.id == id else {
                 throw TransferFailure(
-                    "namespace '\(namespace)' no longer has import \(id): check whether somebody else works on it")
+                    "namespace '\(namespace)' no longer has import \(id): check whether someone else is running an import"
+                )
             }
             context.reporter.progress(step, done: total &- Int(record.heldCount), of: total)
         }

@@ -63,7 +63,7 @@ struct FencedRun {
                     .workflowExecutionInfo
                 guard let info, info.closeTime != nil, info.status != .terminated else { continue }
                 doubt(
-                    "its child '\(child.workflowID)' has ended after the fence: reset the child, so that it reports again"
+                    "its child '\(child.workflowID)' ended after the import terminated the parent: reset the child, so that it reports again"
                 )
             }
             try await source.requireAuthority()
@@ -129,7 +129,7 @@ struct FencedRun {
     func risks(_ found: Temporal.DescribeWorkflowExecutionResponse) -> [String] {
         let resetID = Self.resetEventID(in: events[...]) ?? 0
         var risks = found.startedActivities.map {
-            "the attempt of activity '\($0.activityID)' that is under way would run again"
+            "the running attempt of activity '\($0.activityID)' would run again"
         }
         if wasPaused || found.pendingActivities.contains(where: \.paused) {
             risks.append("a reset ends its pause, which the undo tries to restore")
@@ -163,7 +163,7 @@ struct FencedRun {
                 free.append("activity '\(activity.activityID)'")
             } else if !activity.paused {
                 doubt(
-                    "activity '\(activity.activityID)' is paused, because its last attempt was under way: complete or unpause it"
+                    "activity '\(activity.activityID)' is paused, because its last attempt was running: complete or unpause it"
                 )
             }
         }
@@ -177,7 +177,7 @@ struct FencedRun {
             doubt("the source refuses to pause \(what), which will run: decide about it before you start the workers")
         } else if !free.isEmpty {
             doubt(
-                "the workflow is paused, because it would run \(what), which was paused or had its last attempt under way"
+                "the workflow is paused, because it would run \(what), which was paused or in its last attempt"
             )
         }
     }

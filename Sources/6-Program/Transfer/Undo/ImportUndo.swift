@@ -218,7 +218,7 @@ package final class ImportUndo {
             if !isTerminated, let reason = problem.take() {
                 report.add(
                     .uncertain, workflowID: held.workflowID, runID: held.runID,
-                    "the fence of its parent has cancelled it on the source, and it cannot be reset: \(reason)")
+                    "terminating its parent cancelled it on the source, and it cannot be reset: \(reason)")
             }
         } else if held.stage != .saved, run.importID != nil || run.isEndedByParent {
             problem = "another import has fenced it"
@@ -251,7 +251,7 @@ package final class ImportUndo {
             if let source, try await SourceSchedule.resume(id, by: target.record.id, on: source, context) {
                 report.schedules += 1
                 report.warn(
-                    "schedules have skipped the times of their pause: 'temporal schedule backfill' makes them up")
+                    "schedules have skipped the times of their pause: run them with 'temporal schedule backfill'")
                 if !copy.state.paused {
                     report.add(
                         .setting, "schedule '\(id)' was changed here, and is active on both sides: delete it here")

@@ -77,8 +77,7 @@ def test_a_late_release_holds_overdue_runs_and_names_missed_times(move, allows):
     assert is_held(move.here()) != allows
 
 
-@pytest.mark.parametrize(("count", "ago", "paused"), [(2, 10, False), (3, 0, False), (3, 10, True)])
-def test_the_actions_of_a_backfill_never_run_at_the_same_time(move, count, ago, paused):
+def begin_backfill(move, count, ago, paused):
     there, period = move.there("books"), 365 * DAY
     create_schedule(there, period, "BUFFER_ALL", paused=paused)
     end = int(time.time()) - ago * period
@@ -86,6 +85,12 @@ def test_the_actions_of_a_backfill_never_run_at_the_same_time(move, count, ago, 
     there.call("PatchSchedule", schedule_id="books", patch={"backfill_request": [backfill]})
     schedule(there, lambda found: found.info.running_workflows and found.info.buffer_size == count - 1)
     move.until_listed(1)
+    return there
+
+
+@pytest.mark.parametrize(("count", "ago", "paused"), [(2, 10, False), (3, 0, False), (3, 10, True)])
+def test_the_actions_of_a_backfill_never_run_at_the_same_time(move, count, ago, paused):
+    there = begin_backfill(move, count, ago, paused)
     refused = move.report(*GO, code=1)
     assert refused["outcome"] == "stopped" and f"has {count - 1} waiting" in refused["problems"][0]["message"]
     move.run(*GO, "--allow-waiting-actions", code=1)
@@ -93,3 +98,14 @@ def test_the_actions_of_a_backfill_never_run_at_the_same_time(move, count, ago, 
     assert [is_held(move.here(name)) for name in names] == [False] + [True] * (count - 1)
     assert {status(move.there(name)) for name in names} == {"terminated"}
     assert schedule(there).info.buffer_size == schedule(move.here("books")).info.buffer_size == 0
+
+
+def test_an_undo_runs_the_actions_of_a_backfill_at_the_same_time_only_by_consent(move):
+    there = begin_backfill(move, 3, 10, False)
+    move.run(*GO, "--allow-waiting-actions", "--phase", "switch")
+    names = sorted(run.execution.workflow_id for run in move.here().call("ListWorkflowExecutions").executions)
+    assert problems(move.report("--undo", "--yes", code=1)) == [("uncertain", name) for name in names[1:]]
+    assert move.report("--status")["step"] == "switched" and {status(move.there(name)) for name in names} == {"terminated"}
+    assert move.report("--undo", "--yes", "--allow-waiting-actions")["running"] == 3
+    info = schedule(there).info
+    assert (info.action_count, info.buffer_size) == (3, 0)

@@ -79,6 +79,7 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
     package static let standaloneRunsObey = Rule(.noSurprises, "a standalone activity or operation ends once, as asked")
     package static let tasksFollowRouting = Rule(.noSurprises, "tasks go to the version that the deployment names")
     package static let variablesAreLinearizable = Rule(.durable, "one order of the calls explains a variable")
+    package static let featuresFollowManual = Rule(.noSurprises, "in a healthy cluster, a feature acts as documented")
     package static let controlsActOnAll = Rule(.noSurprises, "a control acts on all its activities")
     package static let schedulesKeepPolicy = Rule(.noSurprises, "a schedule keeps its overlap policy")
     package static let outagesPause = Rule(.outages, "only an answer or a final failure fails a step that pauses")

@@ -255,6 +255,11 @@ extension SimulationOptions {
             profile.snapshotEntryCount = random.drawLogarithmic(100...2_000)
             profile.keptEntryCount = random.draw(0...profile.snapshotEntryCount - 1)
         }
+        let isDrill = plan.has(["drill"])
+        if isDrill {
+            (profile.latency, profile.workLatency) = (50_000...200_000, 50_000...400_000)
+            profile.driftPartsPerMillionMax = 0
+        }
         (options.profile, options.weights, options.clientCount, options.nodeCount) = (profile, nil, 0, plan.nodeCount)
         (options.usesGroups, options.usesShards, options.usesArchive) = (false, false, plan.hasArchive)
         options.archiveProfile = ArchiveProfile()
@@ -262,7 +267,7 @@ extension SimulationOptions {
             options.archiveProfile?.configuration.keepMilliseconds = BadDay.archiveKeepMilliseconds
         }
         options.groupProfile = nil
-        options.hasTightLimits = hasTightLimits || seed % 2 == 0
+        options.hasTightLimits = hasTightLimits || seed % 2 == 0 && !isDrill
         options.register = { registry, _ in SwiftCode.register(in: &registry) }
         guard plan.hasGroups else { return options }
         var groups = GroupProfile()

@@ -40,12 +40,13 @@ struct Action: Sendable {
     var rarity: Rarity?
     var fits: @Sendable (Plan) -> Bool = { _ in true }
 
-    static let all: [Action] = [
-        ofWorkflows, ofOperators, ofVerdicts, ofSchedules, ofActivities, ofAnswers, ofNexus, ofNamespaces,
-        ofDeployments, ofExercises,
-        ofTransfers, ofSamples,
-        ofVariables, ofFaults, ofClusters, ofBadDays,
-    ].flatMap { $0 }
+    static let all: [Action] =
+        [
+            ofWorkflows, ofOperators, ofVerdicts, ofSchedules, ofActivities, ofAnswers, ofNexus, ofNamespaces,
+            ofDeployments, ofExercises,
+            ofTransfers, ofSamples,
+            ofVariables, ofFaults, ofClusters, ofBadDays,
+        ].flatMap { $0 } + [drill]
     static let named = Dictionary(uniqueKeysWithValues: all.map { ($0.name, $0) })
 
     static func client(

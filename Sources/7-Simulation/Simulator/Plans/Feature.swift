@@ -6,6 +6,8 @@ package enum Feature: String, CaseIterable, Sendable {
     case exports, moves, repetitions, slowUpdates, nexus, webhooks, namespaces, outages
     case deployments, workerFaults, faults, proposalFaults, lastingFaults, distances, splits, backups, promotions
     case functions, absentApps, slowDisks, hungDisks, bootClocks, restarts, switches, lostSites, lostGroups
+    /// Has plans of its own.
+    case drills
 
     /// `BadDayPlanner` draws the plans that have any of these.
     static let ofBadDays: [Feature] = [
@@ -20,7 +22,7 @@ package enum Feature: String, CaseIterable, Sendable {
             .deployments, .workerFaults, .faults, .proposalFaults, .lastingFaults, .distances, .splits, .backups,
             .promotions,
         ]
-        .contains(self) || isOfBadDays
+        .contains(self) || isOfBadDays || self == .drills
     }
 
     /// Whether its actions aim at one workflow.

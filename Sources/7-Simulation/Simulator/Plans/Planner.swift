@@ -10,6 +10,8 @@ struct Planner {
 
     /// The share of the plans without chosen features that `BadDayPlanner` draws.
     private static let badDaysPerMille = 250
+    /// The share of the remaining ones that are drills.
+    private static let drillsPerMille = 330
     private static let stepCounts: ClosedRange<Int> = 300...1_100
     /// With chosen features all casts are alike, and fewer steps suffice.
     private static let chosenStepCounts: ClosedRange<Int> = 100...400
@@ -22,6 +24,9 @@ struct Planner {
         if chosen?.contains(where: \.isOfBadDays) ?? kind.chance(perMille: badDaysPerMille) {
             return BadDayPlanner.plan(seed: seed, features: chosen, shards: shards)
         }
+        if chosen.map({ $0 == [.drills] }) ?? kind.chance(perMille: drillsPerMille) {
+            return Drill.plan(seed: seed, shards: shards)
+        }
         var planner = Planner(random: SimulatedWorld(seed: seed).random("plan"), chosen)
         planner.drawCluster(shards)
         planner.drawSteps()
@@ -33,7 +38,8 @@ struct Planner {
     private mutating func drawFeatures(ofCluster: Bool, shares: [Int]) -> Set<Feature> {
         let share = random.pick(shares) ?? 0
         let drawn = Feature.allCases.filter {
-            chosen?.contains($0) ?? ($0.isOfCluster == ofCluster && !$0.isOfBadDays && random.chance(perMille: share))
+            chosen?.contains($0)
+                ?? ($0.isOfCluster == ofCluster && !$0.isOfBadDays && $0 != .drills && random.chance(perMille: share))
         }
         return Set((drawn + drawn.flatMap(\.needs) + [.workflows]).filter { $0.isOfCluster == ofCluster })
     }

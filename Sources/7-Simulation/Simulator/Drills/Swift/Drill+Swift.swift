@@ -1,0 +1,3 @@
+extension Drill {
+    static let ofSwift: [Drill] = []
+}

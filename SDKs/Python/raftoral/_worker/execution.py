@@ -30,6 +30,10 @@ _KEY_REMEDY = (
     "To continue this run, deploy a body that uses a key of its own and run 'raftoral step retry', "
     "or see to the effect yourself and run 'raftoral step complete'. Guard a new name with ctx.patched"
 )
+_LOSS_REMEDY = (
+    "Without it, the attempt counts as lost, and its step is retried, fails or pauses. "
+    "Check the run with 'raftoral workflow describe', and answer a paused step with 'raftoral step'"
+)
 # With this entry in its retry policy, the server leaves the timeout of an attempt to the worker.
 _OWN_TIMEOUT_ENTRY = "RaftoralOnTimeout:wait"
 # Any other attempt that still waits this long before its timeout is given back, while the server still takes it.
@@ -64,10 +68,12 @@ class Execution:
     unknown_key: UsageError | None = None
     # When the body or a middleware began.
     began: float | None = None
+    # What only this worker can tell the server. An abortion is no news, because the end of the lease has the same effect.
+    news: Literal["result", "failure", "unused hand-out"] | None = None
     abandon_at = math.inf
     # Then a late result may be that of half the work.
     knows_abortion = False
-    is_in_body = has_returned = is_reported = is_delivered = False
+    is_in_body = has_returned = is_reported = is_delivered = is_given_up = False
 
     def __init__(self, pool: Pool, lease: Lease) -> None:
         self.pool, self.lease, self.task = pool, lease, lease.task
@@ -132,9 +138,11 @@ class Execution:
         self.is_in_body = False
         self.has_returned = True
         if self.unknown_key:
+            self.news = "failure"
             return reports.pause("UnknownKey", f"{self.unknown_key}. {_KEY_REMEDY}")
         if self.abortion and (error is not None or self.is_reported and (self.knows_abortion or not self.lease.is_last())):
             return self.aborted(self.abortion)
+        self.news = "result" if error is None else "failure"
         if error is None:
             return await reports.of_result(self.pool.client, self.step, result)
         (log.error if isinstance(error, UsageError) else log.warning)("%s has failed", str(self), exc_info=error)
@@ -183,6 +191,7 @@ class Execution:
         # An attempt that is abandoned has a thread, which may be just about to begin.
         if self.began is None and not self.is_in_body and isinstance(report, reports.Failed):
             report.failure.source = reports.UNBEGUN_SOURCE
+            self.news = "unused hand-out"
         reports.Delivery(self.lease, report, self.delivered, self.emitter.sequence if self.emitter else 0).send()
 
     def delivered(self, report: reports.Report, error: CallError | None) -> None:
@@ -191,8 +200,13 @@ class Execution:
             self.pool.forget(self)
         if reason := reports.pause_reason(report):
             self.pool.report(self.task.workflow_execution.workflow_id, UsageError(f"{self.task.activity_id} pauses: {reason}"))
-        if error and not self.abortion:
-            log.warning("the outcome of %s may not be recorded: %s", str(self), error)
+        is_result = isinstance(report, reports.Completed)
+        if error and not self.is_given_up and (not self.abortion or is_result and self.abortion != "cancelled"):
+            log.warning("the outcome of %s may not be recorded: %s. %s", str(self), error, _LOSS_REMEDY)
+
+    def give_up(self) -> None:
+        self.is_given_up = True
+        log.error("the worker has stopped before the cluster confirmed the %s of %s. %s", self.news, str(self), _LOSS_REMEDY)
 
     def emit(self, value: object) -> None:
         with _emitter_lock:

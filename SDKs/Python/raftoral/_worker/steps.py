@@ -204,11 +204,14 @@ class Steps:
             for execution in [*self.unknown, *self.surplus]:
                 execution.abort("shutdown")
 
+    def unconfirmed(self) -> list[Execution]:
+        return [one for one in self.attempts if one.news]
+
     def is_delivering(self) -> bool:
-        """Whether an outcome is on its way to a server that still renews its lease."""
+        """News is worth waiting for in an outage, too. Any other report is only while its lease lasts."""
         now = self.client.channel.loop.time()
         leases = (one.lease for one in self.attempts if (one.has_returned or one.is_reported) and not one.is_delivered)
-        return any(now - lease.confirmed < lease.seconds for lease in leases)
+        return bool(self.unconfirmed()) or any(now - lease.confirmed < lease.seconds for lease in leases)
 
     def abandon(self) -> None:
         for execution in list(self.attempts):
@@ -216,5 +219,7 @@ class Steps:
 
     def close(self) -> None:
         self.abandon()
+        for execution in self.unconfirmed():
+            execution.give_up()
         self.threads.close()
         self.keeper.close()

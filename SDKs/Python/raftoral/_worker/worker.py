@@ -159,7 +159,11 @@ class Worker:
             await self.drain(self.grace, self.is_busy)
             self.steps.abandon()
             await self.drain(ABORT_SECONDS + 1, self.is_busy)
-            await self.drain(self.client.settings.timeout, self.steps.is_delivering)
+            timeout = self.client.settings.timeout
+            # A process manager may kill the worker during this wait.
+            for one in self.steps.unconfirmed():
+                log.warning("the stopping worker waits up to %g s to deliver the %s of %s", timeout, one.news, str(one))
+            await self.drain(timeout, self.steps.is_delivering)
         finally:
             forks.unguard(self)
             self.timer.cancel()

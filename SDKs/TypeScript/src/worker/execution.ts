@@ -28,6 +28,9 @@ const REASONS = {
 const KEY_REMEDY =
   "To continue this run, deploy a body that uses a key of its own and run 'raftoral step retry', " +
   "or see to the effect yourself and run 'raftoral step complete'. Guard a new name with ctx.patched";
+const LOSS_REMEDY =
+  "Without it, the attempt counts as lost, and its step is retried, fails or pauses. " +
+  "Check the run with 'raftoral workflow describe', and answer a paused step with 'raftoral step'";
 // With this entry in its retry policy, the server leaves the timeout of an attempt to the worker.
 const OWN_TIMEOUT_ENTRY = "RaftoralOnTimeout:wait";
 // Any other attempt that still waits this long before its timeout is given back, while the server still takes it.
@@ -40,6 +43,7 @@ export interface Executor {
   readonly client: Client;
   readonly options: ServeOptions;
   readonly runs: { findStep(task: PollActivityTaskQueueResponse): Promise<Step> };
+  readonly steps: { readonly late: Set<Execution> };
   bodyOf(step: Step): StepBody;
   report(workflowId: string, error: unknown): void;
 }
@@ -55,6 +59,9 @@ export class Execution {
   began?: number;
   /** Its outcome is known. */
   hasEnded = false;
+  /** What only this worker can tell the server. An abortion is no news, because the end of the lease has the same effect. */
+  news?: "result" | "failure" | "unused hand-out";
+  private isGivenUp = false;
   private step?: Step;
   private ownController?: AbortController;
   /** The body has taken its signal, so a late result may be that of half the work. */
@@ -91,26 +98,47 @@ export class Execution {
       outcome = { failure: { message, stackTrace, applicationFailureInfo: { type: info?.type } } };
     }
     this.hasEnded = true;
-    if (this.unknownKey) outcome = pause("UnknownKey", `${this.unknownKey.message}. ${KEY_REMEDY}`);
-    if (outcome.failure && this.began === undefined) outcome.failure.source = UNBEGUN_SOURCE;
+    if (this.unknownKey) {
+      outcome = pause("UnknownKey", `${this.unknownKey.message}. ${KEY_REMEDY}`);
+      this.news = "failure";
+    }
+    if (outcome.failure && this.began === undefined) {
+      outcome.failure.source = UNBEGUN_SOURCE;
+      this.news = "unused hand-out";
+    }
+    const reported = this.report(outcome);
+    if (this.step && this.body && this.lease.isLast()) this.reportLate(this.step, this.body, reported).catch(ignore);
+    await reported;
+  }
+
+  private async report(outcome: Outcome, droppedCount = 0): Promise<void> {
     try {
       if (this.emitter) await this.emitter.finish();
-      const { failure } = await deliver(this.lease, outcome, this.step, this.emitter?.sequence);
+      const { failure } = await deliver(this.lease, outcome, this.step, (this.emitter?.sequence ?? 0) + droppedCount);
       if (failure?.source === PAUSE_SOURCE) {
         const { workflowExecution, activityId } = this.task;
         this.worker.report(workflowExecution.workflowId, new UsageError(`${activityId} pauses: ${failure.message}`));
       }
     } catch (error) {
-      if (!this.abortion) this.worker.client.settings.logger.warn(`the outcome of ${this.lease} may not be recorded: ${error}`);
+      if (this.isGivenUp || (this.abortion && !outcome.result) || this.abortion === "cancelled") return;
+      this.worker.client.settings.logger.warn(`the outcome of ${this.lease} may not be recorded: ${error}. ${LOSS_REMEDY}`);
     }
-    if (this.step && this.body && this.lease.isLast()) this.deliverLate(this.step, this.body).catch(ignore);
   }
 
   /** The first report may have paused the step, and a late result answers that pause. */
-  private async deliverLate(step: Step, body: Promise<unknown>): Promise<void> {
+  private async reportLate(step: Step, body: Promise<unknown>, first: Promise<void>): Promise<void> {
     const outcome = await this.packed(step, await body);
-    const batchCount = (this.emitter?.sequence ?? 0) + Number(this.hasDroppedValue);
-    if (outcome.result && !this.unknownKey && !this.mayKnowAbortion) await deliver(this.lease, outcome, step, batchCount);
+    if (!outcome.result || this.unknownKey || this.mayKnowAbortion) return;
+    const { late } = this.worker.steps;
+    this.news = "result";
+    late.add(this);
+    await first.then(() => this.report(outcome, Number(this.hasDroppedValue))).finally(() => late.delete(this));
+  }
+
+  giveUp(): void {
+    const { logger } = this.worker.client.settings;
+    this.isGivenUp = true;
+    logger.error(`the worker has stopped before the cluster confirmed the ${this.news} of ${this.lease}. ${LOSS_REMEDY}`);
   }
 
   /** None after an abortion, because the slot or the history may come only after the worker has gone. */
@@ -146,10 +174,12 @@ export class Execution {
       });
     } catch (error) {
       if (this.abortion) return this.aborted();
+      this.news = "failure";
       logger.warn(`${lease} has failed:`, error);
       return { failure: newFailure(error, step.run.rules) };
     }
     this.body = undefined;
+    this.news = "result";
     return this.packed(step, value);
   }
 

@@ -16,6 +16,8 @@ const SURPLUS_MILLISECONDS_MAX = 5_000;
 export class Steps {
   /** Each until its outcome is reported. */
   readonly attempts = new Roster<Execution>();
+  /** Those that send a result after their first report. They need no slot. */
+  readonly late = new Set<Execution>();
   readonly polls: Polls<"PollActivityTaskQueue">[] = [];
   reservedCount = 0;
   /** Those without a slot. */
@@ -85,8 +87,13 @@ export class Steps {
     for (const execution of this.attempts) if (execution.began === undefined) execution.abort("shutdown");
   }
 
-  /** Whether an outcome is on its way to a server that still renews its lease. */
+  unconfirmed(): Execution[] {
+    return [...new Set([...this.attempts, ...this.late])].filter((one) => one.news);
+  }
+
+  /** News is worth waiting for in an outage, too. Any other report is only while its lease lasts. */
   isDelivering(): boolean {
+    if (this.unconfirmed().length) return true;
     return [...this.attempts].some(({ hasEnded, lease }) => hasEnded && performance.now() - lease.confirmed < lease.milliseconds);
   }
 

@@ -143,11 +143,17 @@ export class Worker implements Host {
       const request = { stickyTaskQueue: this.stickyQueue.name, workerInstanceKey: this.key, taskQueue, taskQueueTypes };
       this.client.ask("ShutdownWorker", request, { patience: 0 }).catch(ignore);
     }
-    const isBusy = (): boolean => this.steps.attempts.size + this.runs.turns.size > 0;
+    const isBusy = (): boolean => this.steps.attempts.size + this.steps.late.size + this.runs.turns.size > 0;
     this.steps.giveBackUnbegun();
     await this.drain(this.grace, isBusy);
     await this.drain(ABORT_MILLISECONDS + 1_000, isBusy);
-    await this.drain(this.client.settings.timeout, () => this.steps.isDelivering());
+    const { timeout } = this.client.settings;
+    // A process manager may kill the worker during this wait.
+    for (const { news, lease } of this.steps.unconfirmed()) {
+      this.logger.warn(`the stopping worker waits up to ${timeout / 1_000} s to deliver the ${news} of ${lease}`);
+    }
+    await this.drain(timeout, () => this.steps.isDelivering());
+    for (const execution of this.steps.unconfirmed()) execution.giveUp();
     this.timers.forEach(clearInterval);
     this.runs.releaseQuiet(Infinity);
   }

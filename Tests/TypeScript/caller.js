@@ -9,6 +9,8 @@ async function act(fn, { action, id, options, noted, after, sizes }) {
     const signal = noted === "signal" ? ["go", value] : undefined;
     return (await fn.options({ id, signal, ...options }).start(noted === "input" ? value : null)).id;
   }
+  if (action === "start unnamed") return (await fn.start()).id;
+  if (action === "update") return handle.update("add");
   if (action === "stream") {
     const chunks = [];
     for await (const chunk of handle.stream({ after })) chunks.push(chunk);

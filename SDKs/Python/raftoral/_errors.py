@@ -64,6 +64,9 @@ class Unfit(UsageError, ValueError):
 class CallError(Exception):
     """The cluster rejected a request, or did not respond in time. `code` is the gRPC status, such as `NOT_FOUND`."""
 
+    # A try of the call may have reached a node that has not refused it.
+    _is_in_doubt = False
+
     def __init__(self, code: str, message: str) -> None:
         super().__init__(code, message)
         self.code = code

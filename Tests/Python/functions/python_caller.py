@@ -28,6 +28,10 @@ async def act(function, order):
         options, noted = order.get("options", {}), order.get("noted")
         options |= {"signal": ("go", Declined(1))} if noted == "signal" else {}
         return (await function.options(id=order["id"], **options).start(Declined(1) if noted == "input" else None)).id
+    if action == "start unnamed":
+        return (await function.start()).id
+    if action == "update":
+        return await handle.update("add")
     if action == "stream":
         return [dataclasses.asdict(chunk) async for chunk in handle.stream(after=order["after"])]
     if action == "signal":

@@ -132,6 +132,7 @@ class Client:
                 return await self.call(method, request, is_wait=True)
             except CallError as error:
                 if error.code != "DEADLINE_EXCEEDED":
+                    error._is_in_doubt |= was_ended
                     raise
                 was_ended = True
 

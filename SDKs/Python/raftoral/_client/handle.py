@@ -12,6 +12,7 @@ from .client import Client
 from .functions import Target, check_owner, rules_of
 from .runs import last_event
 from .streams import Chunk, read_stream
+from .writes import CHECK_FIRST, REPEAT, Write
 
 R_co = TypeVar("R_co", covariant=True)
 Status = Literal["running", "completed", "failed", "cancelled", "terminated", "timed out", "paused"]
@@ -79,7 +80,8 @@ class Handle(Generic[R_co]):
         """Sends a signal, and returns once it is stored. The run buffers it until `Context.receive` takes it."""
         packed = self._rules.pack_all([value], f"the signal {name}")
         request = pb.SignalWorkflowExecutionRequest(signal_name=name, input=packed, request_id=str(uuid.uuid4()), **self._names())
-        await self._client.call(pb.SignalWorkflowExecution, request)
+        with Write(f"the signal '{name}' to", self.id, CHECK_FIRST):
+            await self._client.call(pb.SignalWorkflowExecution, request)
 
     async def cancel(self) -> None:
         """Requests cancellation. This raises `CancelledError` in the function, which can then compensate."""
@@ -88,7 +90,8 @@ class Handle(Generic[R_co]):
             first_execution_run_id=(await self._info()).first_run_id, request_id=str(uuid.uuid4()), **self._names()
         )
         try:
-            await self._client.call(pb.RequestCancelWorkflowExecution, request)
+            with Write("the cancellation of", self.id, REPEAT):
+                await self._client.call(pb.RequestCancelWorkflowExecution, request)
         except CallError as error:
             if error.code != "NOT_FOUND":
                 raise
@@ -97,15 +100,19 @@ class Handle(Generic[R_co]):
         """Ends the run at once, without compensation."""
         info = await self._info()
         request = pb.TerminateWorkflowExecutionRequest(first_execution_run_id=info.first_run_id, reason=reason, **self._names())
-        try:
-            await self._client.call(pb.TerminateWorkflowExecution, request)
-        except CallError as error:
-            if error.code != "NOT_FOUND" or info.HasField("close_time"):
-                raise
-            # The call has no request id, so its repetition is refused after a first attempt that has succeeded.
-            last = await last_event(self._client, self.id, info.execution.run_id)
-            if last.event_type != pb.EVENT_TYPE_WORKFLOW_EXECUTION_TERMINATED:
-                raise
+        with Write("the termination of", self.id, REPEAT) as write:
+            try:
+                await self._client.call(pb.TerminateWorkflowExecution, request)
+            except CallError as error:
+                if error.code != "NOT_FOUND" or info.HasField("close_time"):
+                    raise
+                write.is_answered = True
+                # The call has no request id, so its repetition is refused after a first attempt that has succeeded.
+                last = await last_event(self._client, self.id, info.execution.run_id)
+                if last.event_type != pb.EVENT_TYPE_WORKFLOW_EXECUTION_TERMINATED:
+                    # The run has ended in another way, which settles the outcome.
+                    write.is_answered = error._is_in_doubt = False
+                    raise
 
     async def query(self, name: str, *args: object, type: Any = Any) -> Any:
         """Calls the handler set by `Context.on_query`, and returns its response as `type`. A worker must be running."""
@@ -123,12 +130,14 @@ class Handle(Generic[R_co]):
         )
         request = pb.UpdateWorkflowExecutionRequest(workflow_execution=execution, request=update, wait_policy=policy)
         answer: pb.UpdateWorkflowExecutionResponse | pb.PollWorkflowExecutionUpdateResponse | None = None
-        while answer is None or not answer.HasField("outcome"):
-            if answer is None or answer.stage < pb.UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_ACCEPTED:
-                answer = await client.hold(pb.UpdateWorkflowExecution, request, execution)
-            else:
-                poll = pb.PollWorkflowExecutionUpdateRequest(update_ref=answer.update_ref, wait_policy=policy)
-                answer = await client.hold(pb.PollWorkflowExecutionUpdate, poll, execution)
+        with Write(f"the update '{name}' of", self.id, f"{REPEAT} with '{update.meta.update_id}' as its `id`") as write:
+            while answer is None or not answer.HasField("outcome"):
+                if answer is None or answer.stage < pb.UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_ACCEPTED:
+                    answer = await client.hold(pb.UpdateWorkflowExecution, request, execution)
+                    write.is_answered = True
+                else:
+                    poll = pb.PollWorkflowExecutionUpdateRequest(update_ref=answer.update_ref, wait_policy=policy)
+                    answer = await client.hold(pb.PollWorkflowExecutionUpdate, poll, execution)
         if answer.outcome.HasField("failure"):
             raise error_of(RunFailed, f"the update {name}", answer.outcome.failure, self._rules)
         return self._rules.unpack(answer.outcome.success, type, f"the answer to the update {name}")

@@ -16,6 +16,7 @@ from .client import Client
 from .functions import Target, check_owner, is_own, rules_of
 from .handle import Handle
 from .runs import find_run
+from .writes import CHECK_FIRST, REPEAT_WITH_ID, Write
 
 _ID_REMEDY = "choose another id, such as one that begins with the function's name"
 
@@ -54,18 +55,21 @@ async def start(client: Client, function: Target, arguments: pb.Payloads) -> Han
         request.request_eager_execution = True
     _write_header(client, function, request.header, arguments)
     sent = client.channel.loop.time()
-    try:
-        answer = await client.channel.exchange(pb.StartWorkflowExecution, await client.channel.encode(request))
-    except CallError as error:
-        if error.code != "ALREADY_EXISTS":
-            raise
-        return await _join(client, function, request.workflow_id, "", _ID_REMEDY)
-    handle: Handle[Any] = Handle(function, request.workflow_id, client, answer.run_id)
-    if worker and answer.HasField("eager_workflow_task"):
-        handle._shortcut = worker.runs.take_start(answer.eager_workflow_task, sent)
-    elif not answer.started and "id" in options:
-        return await _join(client, function, request.workflow_id, answer.run_id, _ID_REMEDY)
-    return handle
+    with Write("the start of", request.workflow_id, CHECK_FIRST if options.get("reuse") else REPEAT_WITH_ID) as write:
+        try:
+            answer = await client.channel.exchange(pb.StartWorkflowExecution, await client.channel.encode(request))
+        except CallError as error:
+            if error.code != "ALREADY_EXISTS":
+                raise
+            write.is_answered = True
+            return await _join(client, function, request.workflow_id, "", _ID_REMEDY)
+        write.is_answered = True
+        handle: Handle[Any] = Handle(function, request.workflow_id, client, answer.run_id)
+        if worker and answer.HasField("eager_workflow_task"):
+            handle._shortcut = worker.runs.take_start(answer.eager_workflow_task, sent)
+        elif not answer.started and "id" in options:
+            return await _join(client, function, request.workflow_id, answer.run_id, _ID_REMEDY)
+        return handle
 
 
 async def _join(client: Client, function: Target, workflow_id: str, run_id: str, remedy: str) -> Handle[Any]:
@@ -83,7 +87,9 @@ async def _start_with_signal(client: Client, function: Target, request: pb.Signa
     known = await find_run(client, request.workflow_id) if "id" in options else None
     if known and not (options.get("reuse") and known.HasField("close_time")):
         await check_owner(client, function, known, _ID_REMEDY)
-    answer = await client.call(pb.SignalWithStartWorkflowExecution, request)
-    if answer.started or known and known.execution.run_id == answer.run_id:
-        return Handle(function, request.workflow_id, client, answer.run_id)
-    return await _join(client, function, request.workflow_id, answer.run_id, f"{_ID_REMEDY}. That run has received the signal")
+    with Write("the start with a signal of", request.workflow_id, CHECK_FIRST) as write:
+        answer = await client.call(pb.SignalWithStartWorkflowExecution, request)
+        write.is_answered = True
+        if answer.started or known and known.execution.run_id == answer.run_id:
+            return Handle(function, request.workflow_id, client, answer.run_id)
+        return await _join(client, function, request.workflow_id, answer.run_id, f"{_ID_REMEDY}. That run has received the signal")

@@ -47,7 +47,7 @@ class Call:
 
     link: Link
     sent: object = None
-    has_renewed = is_wait = is_paced = False
+    has_renewed = is_wait = is_paced = is_in_doubt = False
     turn = 0
     pause = 0.01
     began = until = 0.0
@@ -72,18 +72,18 @@ class Call:
             channel.loop.call_soon(self.ended, "RESOURCE_EXHAUSTED", b"this client has too many open calls")
 
     def ended(self, code: str, data: bytes) -> None:
-        channel, self.sent = self.channel, None
+        channel, sent, self.sent = self.channel, self.sent, None
         if self not in channel.calls:
             return
         if self.is_paced and (now := channel.loop.time()) - self.began >= SLOW_SECONDS:
             self.note_slowness(code, now)
         if code != "OK":
-            return self.failed(code, data.decode(errors="replace"))
+            return self.failed(code, data.decode(errors="replace"), sent)
         channel.unavailable_count = channel.change_count = 0
         try:
             answer = self.method.response.FromString(data)
         except DecodeError:
-            return self.failed("INTERNAL", "the response cannot be read")
+            return self.failed("INTERNAL", "the response cannot be read", sent)
         channel.calls.remove(self)
         self.answered(None, answer)
 
@@ -93,12 +93,15 @@ class Call:
         if code == "DEADLINE_EXCEEDED" or code == "OK" and self.method.name not in POLL_METHODS:
             self.channel.pace.note(min(now - self.began, self.timeout), now)
 
-    def failed(self, code: str, text: str) -> None:
+    def failed(self, code: str, text: str, sent: object) -> None:
         channel, now = self.channel, self.channel.loop.time()
         if code == UNSENT:
             self.until = self.until and self.until + now - self.began
             return self.attempt()
         self.until = self.until or now + self.patience
+        is_too_large = refuses_size(code, text, len(self.data))
+        if (code in PASSING_CODES or code == "UNKNOWN") and not is_too_large:
+            self.note_doubt(sent)
         if code == "UNAVAILABLE":
             channel.distrust(self.link)
             if _SWITCH_WORDS in text:
@@ -106,7 +109,7 @@ class Call:
         if code == "UNAUTHENTICATED" and not self.has_renewed:
             self.has_renewed = True
             channel.renew_token().add_done_callback(lambda _: self.attempt())
-        elif refuses_size(code, text, len(self.data)):
+        elif is_too_large:
             remedy = "raise the limit of your proxy, or store large values elsewhere"
             self.give_up("OUT_OF_RANGE", f"a request of {len(self.data)} bytes is too large ({text}): {remedy}", TooLarge)
         elif self.is_wait and now - self.began >= HELD_SECONDS_MIN and (code in PASSING_CODES or code == "UNKNOWN"):
@@ -117,9 +120,17 @@ class Call:
         else:
             self.give_up(code, text)
 
+    def note_doubt(self, sent: object) -> None:
+        self.is_in_doubt |= sent is not None and self.link.may_have_sent(sent)
+
+    def error(self, code: str, text: str, kind: type[CallError] = CallError) -> CallError:
+        error = kind(code, f"{self.method.name}: {text}")
+        error._is_in_doubt = self.is_in_doubt
+        return error
+
     def give_up(self, code: str, text: str, kind: type[CallError] = CallError) -> None:
         self.channel.calls.remove(self)
-        self.answered(kind(code, f"{self.method.name}: {text}"), None)
+        self.answered(self.error(code, text, kind), None)
 
     def cancel(self) -> None:
         self.channel.calls.discard(self)
@@ -168,7 +179,8 @@ class Channel:
             self.refuse(call)
 
     def refuse(self, call: Call) -> None:
-        self.loop.call_soon(call.answered, CallError("CANCELLED", f"{call.method.name}: the app has disconnected"), None)
+        call.note_doubt(call.sent)
+        self.loop.call_soon(call.answered, call.error("CANCELLED", "the app has disconnected"), None)
 
     def spawn(self, work: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
         """Runs it until the channel closes."""

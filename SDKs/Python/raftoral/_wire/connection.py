@@ -169,6 +169,9 @@ class Connection(asyncio.Protocol, abc.ABC):
             if call.used < self.stream_window:
                 call.deadline = self.age + call.timeout + TICK_SECONDS
 
+    def may_have_sent(self, call: Any) -> bool:
+        return bool(call.id)
+
     def cancel(self, call: Any) -> None:
         for calls in self.calls, self.urgent, self.uploads:
             calls.pop(call, None)

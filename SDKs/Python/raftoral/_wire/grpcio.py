@@ -113,6 +113,10 @@ class GrpcioLink:
         for upload in self.uploads:
             upload.cancel()
 
+    def may_have_sent(self, call: object) -> bool:
+        """The library does not tell."""
+        return True
+
     def cancel(self, call: Any) -> None:
         call.cancel()
 

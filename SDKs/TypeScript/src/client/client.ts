@@ -3,7 +3,7 @@
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CallError, UsageError } from "../errors";
-import { type AnswerOf, type CallOptions, Channel, type MethodName, type RequestOf } from "../wire/channel";
+import { type AnswerOf, type CallOptions, Channel, errorsInDoubt, type MethodName, type RequestOf } from "../wire/channel";
 import { convert } from "../wire/codec";
 import { RARE_PING_MILLISECONDS } from "../wire/peers";
 import { decode, encode, type Init } from "../wire/protobuf";
@@ -156,6 +156,7 @@ export class Client {
         if (wasEnded && run?.workflowId) await this.describe(run.workflowId, run.runId, signal);
         return await this.ask(name, request, { timeout: WAIT_MILLISECONDS, isWait: true, signal });
       } catch (error) {
+        if (wasEnded && error instanceof CallError) errorsInDoubt.add(error);
         if (codeOf(error) !== "DEADLINE_EXCEEDED") throw error;
       }
     }

@@ -15,6 +15,7 @@ import { type Client, codeOf } from "./client";
 import { type Owner, packSignal, RunHandle, rulesOf } from "./handle";
 import { checkOwner, checkReader, findRun } from "./runs";
 import type { Declaration } from "./schedules";
+import { CHECK_FIRST, REPEAT_WITH_ID, Write } from "./writes";
 
 export type Body = (ctx: Context, ...args: unknown[]) => Promise<unknown>;
 type Start = Init<api.StartWorkflowExecutionRequest & api.SignalWithStartWorkflowExecutionRequest>;
@@ -72,15 +73,17 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     }
     if (message) return this.startWithSignal(client, id, { ...request, signalName: message[0], signalInput: message[1] });
     request.requestEagerExecution = !delay && Boolean(this.body) && client.worker?.takesStart(this);
+    const write = new Write("the start of", id, reuse ? CHECK_FIRST : REPEAT_WITH_ID);
     try {
       const [name, sent] = ["StartWorkflowExecution", performance.now()] as const;
       const data = await client.seal(name, client.encode(name, request));
       const { runId, started, eagerWorkflowTask: task } = await client.channel.send(name, data);
       if (task.taskToken.length) return new RunHandle(this, id, client, runId, client.worker?.runs.takeStart(task, sent));
-      return started || !this.chosen.id ? new RunHandle(this, id, client, runId) : this.join(client, id, runId, ID_REMEDY);
+      if (started || !this.chosen.id) return new RunHandle(this, id, client, runId);
+      return this.join(client, id, runId, ID_REMEDY).catch(write.failAfterAnswer);
     } catch (error) {
-      if (codeOf(error) === "ALREADY_EXISTS") return this.join(client, id, "", ID_REMEDY);
-      throw error;
+      if (codeOf(error) === "ALREADY_EXISTS") return this.join(client, id, "", ID_REMEDY).catch(write.failAfterAnswer);
+      return write.fail(error);
     }
   }
 
@@ -95,9 +98,10 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     const known = this.chosen.id ? await findRun(client, id) : undefined;
     if (known && !(this.chosen.reuse && has(known, "closeTime"))) await checkOwner(client, this, known, ID_REMEDY);
     if (known && !has(known, "closeTime")) await checkReader(client, id, request.signalInput);
-    const { runId, started } = await client.ask("SignalWithStartWorkflowExecution", request);
+    const write = new Write("the start with a signal of", id, CHECK_FIRST);
+    const { runId, started } = await client.ask("SignalWithStartWorkflowExecution", request).catch(write.fail);
     if (started || known?.execution.runId === runId) return new RunHandle(this, id, client, runId);
-    return this.join(client, id, runId, `${ID_REMEDY}. That run has received the signal`);
+    return this.join(client, id, runId, `${ID_REMEDY}. That run has received the signal`).catch(write.failAfterAnswer);
   }
 
   schedule(): Declaration | undefined {

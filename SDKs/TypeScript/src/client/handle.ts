@@ -10,6 +10,7 @@ import * as api from "../wire/schema";
 import { type Client, codeOf } from "./client";
 import { checkOwner, checkReader, lastEvent } from "./runs";
 import { readStream } from "./streams";
+import { CHECK_FIRST, REPEAT, Write } from "./writes";
 
 const STATUSES: Record<number, Status> = {
   2: "completed",
@@ -118,7 +119,8 @@ export class RunHandle implements Handle<unknown> {
     const [signalName, input] = await packSignal(this.#rules, client, signal, value);
     const request = { workflowExecution: this.execution(), signalName, input, requestId: randomUUID() };
     await checkReader(client, this.id, input);
-    await client.ask("SignalWorkflowExecution", request);
+    const write = new Write(`the signal '${signalName}' to`, this.id, CHECK_FIRST);
+    await client.ask("SignalWorkflowExecution", request).catch(write.fail);
   }
 
   async cancel(): Promise<void> {
@@ -127,7 +129,7 @@ export class RunHandle implements Handle<unknown> {
     try {
       await this.client().ask("RequestCancelWorkflowExecution", { ...request, requestId: randomUUID() });
     } catch (error) {
-      if (codeOf(error) !== "NOT_FOUND") throw error;
+      if (codeOf(error) !== "NOT_FOUND") new Write("the cancellation of", this.id, REPEAT).fail(error);
     }
   }
 
@@ -137,9 +139,10 @@ export class RunHandle implements Handle<unknown> {
     try {
       await client.ask("TerminateWorkflowExecution", request);
     } catch (error) {
-      if (codeOf(error) !== "NOT_FOUND" || has(run, "closeTime")) throw error;
+      const write = new Write("the termination of", this.id, REPEAT);
+      if (codeOf(error) !== "NOT_FOUND" || has(run, "closeTime")) write.fail(error);
       // The call has no request id, so its repetition is refused after a first attempt that has succeeded.
-      const last = await lastEvent(client, this.id, run.execution.runId);
+      const last = await lastEvent(client, this.id, run.execution.runId).catch(write.failAfterAnswer);
       if (last.eventType !== api.EventType.WORKFLOW_EXECUTION_TERMINATED) throw error;
     }
   }
@@ -161,16 +164,21 @@ export class RunHandle implements Handle<unknown> {
     };
     await checkReader(client, this.id, request.input.args);
     let answer: Pick<api.UpdateWorkflowExecutionResponse, "outcome" | "stage" | "updateRef"> | undefined;
-    while (!answer || !has(answer, "outcome")) {
-      if (answer && answer.stage >= api.UpdateWorkflowExecutionLifecycleStage.ACCEPTED) {
-        answer = await client.wait("PollWorkflowExecutionUpdate", { updateRef: answer.updateRef, waitPolicy }, signal);
-      } else {
-        answer = await client.wait(
-          "UpdateWorkflowExecution",
-          { workflowExecution: this.execution(), request, waitPolicy },
-          signal,
-        );
+    try {
+      while (!answer || !has(answer, "outcome")) {
+        if (answer && answer.stage >= api.UpdateWorkflowExecutionLifecycleStage.ACCEPTED) {
+          answer = await client.wait("PollWorkflowExecutionUpdate", { updateRef: answer.updateRef, waitPolicy }, signal);
+        } else {
+          answer = await client.wait(
+            "UpdateWorkflowExecution",
+            { workflowExecution: this.execution(), request, waitPolicy },
+            signal,
+          );
+        }
       }
+    } catch (error) {
+      const write = new Write(`the update '${name}' of`, this.id, `${REPEAT} with '${request.meta.updateId}' as its \`id\``);
+      return answer ? write.failAfterAnswer(error) : write.fail(error);
     }
     if (has(answer.outcome, "failure")) throw errorOf(RunFailed, `the update ${name}`, answer.outcome.failure, this.#rules);
     return this.#rules.unpack(answer.outcome.success) as T;

@@ -48,6 +48,9 @@ export class TooLarge extends CallError {
   override name = "CallError";
 }
 
+/** The errors of calls of which a try may have reached a node that has not refused it. */
+export const errorsInDoubt = new WeakSet<CallError>();
+
 const PATHS: Record<string, string> = {
   GetWorkerLimits: "/raftoral.WorkflowService/GetWorkerLimits",
   DeleteNamespace: "/temporal.api.operatorservice.v1.OperatorService/DeleteNamespace",
@@ -69,6 +72,7 @@ class Call {
   private readonly isPaced = (this.options.isPaced ?? !this.options.isWait) && !UNPACED_METHODS.includes(this.name);
   private until?: number;
   private hasRenewed = false;
+  private isInDoubt = false;
 
   constructor(
     private readonly channel: Channel,
@@ -125,10 +129,13 @@ class Call {
     if (code === "UNAVAILABLE" && this.link) this.channel.distrust(this.link);
     if (code === "UNAVAILABLE" && text.includes(SWITCH_WORDS)) this.channel.switchAnnounced = now;
     const isPassing = PASSING_CODES.includes(code);
+    const isTooLarge = refusesSize(code, text, this.data.length);
+    if (this.stream?.id && (isPassing || code === "UNKNOWN") && !isTooLarge) this.isInDoubt = true;
+    this.stream = undefined;
     if (code === "UNAUTHENTICATED" && !this.hasRenewed) {
       this.hasRenewed = true;
       this.channel.renewToken().then(() => this.attempt());
-    } else if (refusesSize(code, text, this.data.length)) {
+    } else if (isTooLarge) {
       const problem = `${this.name}: a request of ${this.data.length} bytes is too large (${text})`;
       this.cancel(new TooLarge("OUT_OF_RANGE", `${problem}: raise the limit of your proxy, or store large values elsewhere`));
     } else if (this.options.isWait && now - this.began >= HELD_MILLISECONDS_MIN && (isPassing || code === "UNKNOWN")) {
@@ -144,6 +151,7 @@ class Call {
   cancel(error: unknown = new CallError("CANCELLED", `${this.name}: the app has disconnected`)): void {
     this.channel.calls.delete(this);
     if (this.stream) this.link?.cancel(this.stream);
+    if (error instanceof CallError && (this.isInDoubt || this.stream?.id)) errorsInDoubt.add(error);
     this.reject(error);
   }
 }

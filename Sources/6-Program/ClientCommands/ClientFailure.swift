@@ -68,8 +68,9 @@ package struct ClientFailure: Error {
         let hint =
             switch status.code {
             case .unavailable where status.cause == .handshake && isCleartext:
-                "\n  • The node may require TLS: give its CA file with --tls-ca, or use --tls for the system's CAs."
-            case .unavailable where status.cause == .handshake: "\n  • \(Self.aboutTLS)"
+                "\n  • \(Self.aboutStart)"
+                    + "\n  • The node may require TLS if this persists: give its CA file with --tls-ca, or use --tls for the system's CAs."
+            case .unavailable where status.cause == .handshake: "\n  • \(Self.aboutTLS)\n  • \(Self.aboutStart)"
             case .unavailable where status.cause == .connection:
                 "\n  • Check that a node runs at \(address); --address names another one."
             case .unavailable where method != GetOverviewRequest.methodPath:
@@ -105,6 +106,8 @@ package struct ClientFailure: Error {
         text = "\(status.message.isEmpty ? "\(status.code)" : status.message.escapingControls())\(hint)"
     }
 
+    private static let aboutStart =
+        "A node does not answer while it starts or is promoted, which can take minutes on a slow disk: check its log, and retry."
     private static let aboutTLS =
         "'openssl x509 -in FILE -noout -text' shows the contents of a certificate; docs/operating/security.md, 'Messages and their causes', "
         + "has the causes."

@@ -106,8 +106,11 @@ package final class StandbyServer {
         // Workers may know this address already. They try again after this status, but would end after `UNIMPLEMENTED`.
         let refusal = GRPCStatus(.unavailable, "this is a standby, which serves only after 'raftoral standby promote'")
         for method in Method.all { server.unary(method.path) { call, _ in call.fail(refusal) } }
+        let probe = SyncProbe(directory: configuration.dataDirectory, security.environment)
         server.unary(DescribeStandbyRequest.methodPath) { [standby, clock = loop.clock] call, bytes in
-            standby.prove((try? DescribeStandbyRequest(decoding: bytes))?.proofID ?? 0)
+            let proofID = (try? DescribeStandbyRequest(decoding: bytes))?.proofID ?? 0
+            standby.prove(proofID)
+            probe.reading(forProof: proofID).write(to: &call.responseTrailers)
             var report = standby.report
             report.willServe = willServe
             var message = report.message

@@ -1,3 +1,4 @@
+import Raftoral
 import RaftoralArchive
 import RaftoralBase
 import RaftoralClientCommands
@@ -29,7 +30,10 @@ final class Candidate {
     private(set) var record: StandbyRecord?
     /// How far its clock is ahead of this machine's. Nil for a standby of release 0.5.0, which does not say.
     private(set) var clockLeadMilliseconds: Int64? = 0
+    private(set) var sync = SyncProbe.Reading.unknown
     private let environment: Environment
+    /// Set if no standby runs on the directory, so that this command measures its disk.
+    private var probe: SyncProbe?
     /// Runs within this command, on a directory that was idle.
     private var own: (standby: Standby, end: Promise<Void>)?
     private var ownFailure: StandbyError?
@@ -48,6 +52,7 @@ final class Candidate {
         do throws(StorageError) {
             try DataDirectory.openForStandby(directory, disk: environment.disk).close()
             state = .idle(record)
+            probe = SyncProbe(directory: directory, environment)
         } catch {
             guard case .lockedByAnotherProcess = error else { throw error }
         }
@@ -75,6 +80,7 @@ final class Candidate {
 
     func refresh() async throws {
         if let ownFailure { throw ownFailure }
+        if let probe { sync = probe.reading(forProof: proofID) }
         if let standby = own?.standby {
             var report = standby.report
             report.willServe = false
@@ -84,26 +90,38 @@ final class Candidate {
         }
         if case .idle = state { return }
         // Each look has a connection of its own, because a channel would back off while the standby becomes a node.
-        let client = NodeClient(address, environment)
+        let channel = GRPCChannel(
+            environment, target: address, authority: nil, receiver: nil, limits: Limits().wire,
+            random: SeededRandom(seed: environment.randomSeed))
+        let client = NodeClient(channel, environment)
         defer { client.close() }
-        let answer: DescribeStandbyResponse
+        let bytes: [UInt8]
         do throws(GRPCStatus) {
-            answer = try await client.call(
-                DescribeStandbyRequest.methodPath, DescribeStandbyRequest(proofID: proofID),
-                DescribeStandbyResponse.self,
-                timeout: Self.promotionCallTimeout)
+            bytes = try await describe(over: channel)
         } catch {
             state = .silent(error)
             guard error.code == .unimplemented else { return }
             do throws(GRPCStatus) { state = .node(try await client.status()) } catch { state = .silent(error) }
             return
         }
-        clockLeadMilliseconds =
-            answer.clockMilliseconds > 0 ? answer.clockMilliseconds - environment.clock.wallMilliseconds : nil
-        guard let report = StandbyReport(answer) else {
+        guard let answer = try? DescribeStandbyResponse(decoding: bytes), let report = StandbyReport(answer) else {
             throw ClientFailure("The response from \(address) cannot be read. Promote with the standby's release.")
         }
+        clockLeadMilliseconds =
+            answer.clockMilliseconds > 0 ? answer.clockMilliseconds - environment.clock.wallMilliseconds : nil
         try take(report)
+    }
+
+    /// `NodeClient` would drop the trailers.
+    private func describe(over channel: GRPCChannel) async throws(GRPCStatus) -> [UInt8] {
+        var call: ClientCall?
+        let result: Result<[UInt8], GRPCStatus> = await completed {
+            call = channel.unary(
+                DescribeStandbyRequest.methodPath, DescribeStandbyRequest(proofID: proofID).encoded(),
+                timeout: Self.promotionCallTimeout, completion: $0)
+        }
+        if case .success = result, let call { sync = SyncProbe.Reading(call.responseTrailers) }
+        return try result.get()
     }
 
     private func take(_ report: StandbyReport) throws(ClientFailure) {
@@ -153,7 +171,7 @@ final class Candidate {
 
 extension StandbyReport {
     fileprivate var activity: String {
-        if phase == .sealed { return "it waits for the fence" }
+        if phase == .sealed { return "it stores its state, and waits for the fence" }
         return imageByteCount > 0
             ? "it has loaded \(imageByteCount) bytes of an image" : "it has applied entry \(index)"
     }

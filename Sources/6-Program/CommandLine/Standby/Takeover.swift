@@ -184,9 +184,7 @@ final class Takeover {
                 }
                 try await awaitArchive(part, reaching: answer.index)
             }
-            let start = environment.clock.now
-            _ = try await chain.floor()
-            Console.show(SwitchPreview.pause(ofGroups: parts.count, request: environment.clock.now - start))
+            try await previewPause(chain, fence: .milliseconds(milliseconds))
             try await awaitStandbys(reaching: try await promotion(of: chain).check(nil).indexes)
             // Credentials that may only read must show before the cluster stops.
             do { if !command.check { try await StoreProbe.run(store, id: .random(in: .min ... .max)) } } catch {
@@ -197,6 +195,21 @@ final class Takeover {
             Console.show("No standby runs on the directory, so its state is not checked. A promotion first catches up.")
         }
         return milliseconds
+    }
+
+    private func previewPause(_ chain: ArchiveChain, fence: Nanoseconds) async throws {
+        try await wait {
+            try await refresh()
+            return candidates.first { $0.sync == .pending }.map { "\($0.address) measures its disk" }
+        }
+        let clock = environment.clock
+        let start = clock.now
+        _ = try await chain.floor()
+        let isLong = SwitchPreview.showPause(of: candidates, request: clock.now - start, fence: fence)
+        guard isLong, !command.check else { return }
+        let seconds = SwitchPreview.switchCancelSecondsMin
+        Console.error("  • The old cluster still serves. To cancel the switch, press Ctrl+C within \(seconds) s.")
+        await completed { done in _ = clock.schedule(after: .seconds(seconds)) { done(()) } }
     }
 
     /// A node that does not answer could not confirm the stop. Its lease runs out here, while the others still serve.
@@ -372,7 +385,8 @@ final class Takeover {
         Console.show("It is sealed at \(point), for cluster \(successor.clusterID) at \(addresses).")
         if command.check { return }
         if nextEnd == nil { Console.show(fence(of: seal.fenceMilliseconds)) }
-        try await wait(extra: .milliseconds(seal.fenceMilliseconds)) {
+        // A standby shows no progress while it becomes a node.
+        try await wait(extra: .milliseconds(seal.fenceMilliseconds) + SwitchPreview.longestDiskTime(of: candidates)) {
             try await refresh()
             let obstacles = candidates.compactMap(\.obstacle)
             guard obstacles.isEmpty else { return obstacles.joined(separator: "; ") }

@@ -24,7 +24,7 @@ final class CommandCoverageTests: XCTestCase {
         }
 
         // The injected bugs of the scenarios are caught with these options. Without a bug no rule is broken.
-        for kind in ScenarioKind.ordinary {
+        for kind in ScenarioKind.ordinary where !kind.features.contains(.races) {
             var options = SimulationOptions(seed: 1)
             options.faultSeconds = 6
             options.playCalmly(kind)
@@ -34,8 +34,8 @@ final class CommandCoverageTests: XCTestCase {
                 continue
             }
             XCTAssertGreaterThan(statistics.scenarios, 1, "\(kind)")
-            // Refused signals and starts count as a disturbance, and these scenarios have no rule with a time.
-            if kind != .signals, kind != .quotas, kind != .move {
+            // Refused starts count as a disturbance, and these scenarios have no rule with a time.
+            if kind != .quotas, kind != .move {
                 XCTAssertGreaterThan(statistics.calmScenarios, 0, "\(kind)")
             }
         }
@@ -44,6 +44,12 @@ final class CommandCoverageTests: XCTestCase {
         exercises.plan = try Plan(
             "nodes 1 shards 1 archive false\n" + kinds.enumerated().map { "\($0 + 1) 0 exercise \($1)\n" }.joined())
         _ = run(exercises, "exercises")
+        let races = Race.Kind.allCases.enumerated().map { "\($0 + 1) 0 race \($1)\n" }.joined()
+        for shardCount in [1, 3] {
+            var options = SimulationOptions(seed: 1)
+            options.plan = try Plan("nodes 1 shards \(shardCount) archive false\n" + races)
+            XCTAssertGreaterThan(run(options, "races").executionsEnded, Race.Kind.allCases.count)
+        }
         var failover = SimulationOptions(seed: 1)
         failover.onlyFailover = .liftedBound
         _ = run(failover, "failover")
@@ -129,7 +135,7 @@ final class CommandCoverageTests: XCTestCase {
             options.weights = [.kill: 1, .transferLeader: 2, .reset: 3, .isolate: 1]
             options.hasTightLimits = true
             options.workerThinkMilliseconds = 300
-            if seed % 4 == 0 { options.playOnly([.batch, .updates, .signals]) }
+            if seed % 4 == 0 { options.playOnly([.batch]) }
             if seed % 4 == 1 { options.drawPlan(features: [.webhooks, .terminations], groups: false) }
             if seed % 4 == 2 {
                 options.drawPlan(features: [.resets, .continuations, .nexus, .attributes, .queries], groups: false)

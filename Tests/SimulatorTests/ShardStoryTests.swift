@@ -16,7 +16,7 @@ final class ShardStoryTests: XCTestCase {
     }
 
     func testEveryScenarioEndsInASpreadNamespace() {
-        let kinds: [ScenarioKind] = ScenarioKind.ordinary + [.drainage, .adoption]
+        let kinds: [ScenarioKind] = ScenarioKind.ordinary + [.drainage]
         for kind in Variants.every(4, of: kinds.filter({ $0.features.isEmpty })) {
             var options = SimulationOptions(seed: 1)
             options.faultSeconds = 2

@@ -50,6 +50,10 @@ package final class Auditor {
     /// Times of the cluster in which a schedule was paused throughout, by the beginning of its workflow ids.
     package var schedulePauses: [(prefix: String, begin: Int64, end: Int64)] = []
     private var values: [String: [UInt64: [UInt8]]] = [:]
+    private var brokenTaskCounts: [String: Int] = [:]
+
+    /// Without faults, an update is aborted long before it has broken so many tasks, even if its client has to send it again.
+    private static let brokenTaskCountMax = 20
 
     package let traffic = Traffic()
     /// Nil unless the plan has no faults.
@@ -85,6 +89,13 @@ package final class Auditor {
 
     package func noteHeartbeat(of attempt: Attempt) {
         heartbeats[attempt.activityID] = heartbeats[attempt.activityID] ?? attempt.number
+    }
+
+    /// The one breaking update of this workflow has come with another task.
+    package func noteBrokenTask(of workflowID: String) {
+        brokenTaskCounts[workflowID, default: 0] += 1
+        guard calm != nil, let count = brokenTaskCounts[workflowID], count > Self.brokenTaskCountMax else { return }
+        report(.updatesFailAlone, "an update of \(workflowID) has broken \(count) tasks")
     }
 
     package func note(requestID: String, of operation: OperationName) {
@@ -150,7 +161,9 @@ package final class Auditor {
         checkPolicies(evidence)
         checkSchedulePauses(evidence)
         checkPins(evidence)
-        Predictions(self, evidence).check()
+        let predictions = Predictions(self, evidence)
+        predictions.check()
+        RacePredictions(all: predictions).check()
         for prefix in exclusiveSchedules { checkSchedule(prefix, evidence) }
     }
 

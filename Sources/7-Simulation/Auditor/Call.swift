@@ -73,6 +73,7 @@ package final class Call {
 /// An attempt of an activity that a worker has received.
 package struct Attempt {
     let workflowID: String
+    let runID: String
     let activityID: String
     let number: Int32
     let startTime: Int64
@@ -80,6 +81,7 @@ package struct Attempt {
 
     package init(_ task: Temporal.PollActivityTaskQueueResponse) {
         workflowID = task.workflowExecution?.workflowID ?? ""
+        runID = task.workflowExecution?.runID ?? ""
         activityID = task.activityID
         number = task.attempt
         hasDetails = !task.heartbeatDetails.isEmpty

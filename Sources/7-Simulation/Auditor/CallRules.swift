@@ -102,7 +102,8 @@ extension Auditor {
         for reading in readings {
             for call in signals[evidence[reading.runID]?.workflowID] ?? []
             where !reading.signals.contains(call.effect.tag) {
-                guard let time = call.acknowledgedAt, time < reading.askedAt, call.mustAct, call.sentCount == 1,
+                guard let time = call.acknowledgedAt, time < reading.askedAt, call.mustAct,
+                    call.sentCount == 1 || evidence[reading.runID]?.isRaced == true,
                     call.workflowID != nil,
                     let trace = evidence.traces(of: call.effect).first(where: { $0.run.runID == reading.runID }),
                     !revivedIDs.contains(trace.run.workflowID)

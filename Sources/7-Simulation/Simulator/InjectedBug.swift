@@ -76,6 +76,18 @@ public struct InjectedBug: Sendable {
         }
     }
 
+    private static func raceBug(_ name: String, _ bugs: NodeInjectedBugs, _ kind: Race.Kind, _ rule: Rule)
+        -> InjectedBug
+    {
+        let steps = (1...4).map { "\($0) \(100 * $0) race \(kind)" }
+        var bug = bug(name, seeds: 30, [:]) {
+            ($0.profile, $0.nodeBugs) = (.calm, bugs)
+            $0.plan = try? Plan("nodes 3 shards 1 archive false\n" + steps.joined(separator: "\n"))
+        }
+        (bug.rule, bug.needsControl) = (rule.description, true)
+        return bug
+    }
+
     /// Shows in a plan of one step.
     static func exerciseBug(
         _ name: String, _ kind: ExerciseKind, _ inject: @escaping @Sendable (inout SimulationOptions) -> Void
@@ -150,16 +162,16 @@ public struct InjectedBug: Sendable {
             $0.nodeBugs = .keepsTasksOfDeadPolls
             $0.beCalmWithDyingPolls()
         },
-        scenarioBug("signals keep a run from ending", .neverProtectsTasks, .signals),
-        scenarioBug("a run forgets the signals of the run before it", .forgetsSignalsOfEarlierRuns, .signals),
-        scenarioBug("an update breaks one task after the other", .keepsBreakingUpdates, .updates),
+        raceBug("signals keep a run from ending", .neverProtectsTasks, .signals, .runsEndUnderSignals),
+        raceBug("a run forgets the signals of the run before it", .forgetsSignalsOfEarlierRuns, .signals, .actsOnce),
+        raceBug("an update breaks one task after the other", .keepsBreakingUpdates, .updates, .updatesFailAlone),
         exerciseBug("a repeated start begins another activity", .standalone) { $0.nodeBugs = .forgetsActivityStarts },
         scenarioBug("attempts of an operation differ in their request ids", .changesRequestIDs, .nexus),
         scenarioBug("callbacks are lost at continue-as-new", .forgetsCallbacks, .nexus),
-        scenarioBug("queries wait until a run is idle", .queriesWaitForIdleness, .queries),
+        raceBug("queries wait until a run is idle", .queriesWaitForIdleness, .queries, .nothingIsLate),
         exerciseBug("a failed export counts as done", .coldStorage) { $0.nodeBugs = .ignoresFailedExports },
-        scenarioBug("polls of ended tasks are forgotten", .forgetsPolls, .polls),
-        scenarioBug("sticky timeouts are ignored", .ignoresStickyTimeouts, .stickyQueue),
+        raceBug("polls of ended tasks are forgotten", .forgetsPolls, .polls, .pollsAreAnswered),
+        raceBug("sticky timeouts are ignored", .ignoresStickyTimeouts, .stickyQueue, .nothingIsLate),
         exerciseBug("pinned runs follow the current version", .routing) { $0.nodeBugs = .forgetsPins },
         exerciseBug("a quota refuses a repeated start", .quotas) { $0.nodeBugs = .checksQuotaFirst },
         exerciseBug("deleted runs count for a quota", .quotas) { $0.nodeBugs = .keepsDeletedBytes },

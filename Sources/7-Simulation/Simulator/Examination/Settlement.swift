@@ -133,7 +133,7 @@ final class Settlement {
     }
 
     private func haveJobsEnded() async -> Bool {
-        guard has("batch", "answerAll", "dismissAll", "judgedJob") else { return true }
+        guard has("batch", "answerAll", "dismissAll", "judgedJob", "race") else { return true }
         let jobs = try? await caller.send(
             Temporal.ListBatchOperationsRequest(namespace: defaultNamespace, pageSize: 1_000)
         ).get()

@@ -223,15 +223,6 @@ final class SimulatedGroups {
         strike(oneOf: random.chance(perMille: 400) ? machines(of: [actor]) : leaders + machines(of: plan.founders))
     }
 
-    /// Holds up what the leader of one shard of `default` sends to the others.
-    func separateShards(for duration: Nanoseconds) {
-        guard simulation.isRough, !simulation.isCalmed, let slow = simulation.leader(of: anyOwner()) else { return }
-        simulation.disturb(for: duration)
-        simulation.cut(
-            for: duration, [slow], truth.owners(of: defaultNamespace).compactMap { simulation.leader(of: $0) },
-            bothWays: false)
-    }
-
     /// The message has just acted, and its answer has not left yet.
     private func followMessage(from sender: GroupID, to receiver: GroupID) {
         simulation.statistics.crossings += 1

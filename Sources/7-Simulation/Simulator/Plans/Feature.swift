@@ -3,7 +3,7 @@ package enum Feature: String, CaseIterable, Sendable {
     case workflows, updates, queries, activities, timers, children, messages, attributes, options, exercises
     case continuations, retries, cron, cancellations, terminations, deletions
     case pauses, controls, resets, repairs, batches, schedules, limits, standalone, variables, swift
-    case exports, moves, repetitions, slowUpdates, nexus, webhooks, namespaces, outages
+    case exports, moves, repetitions, slowUpdates, nexus, webhooks, namespaces, outages, races
     case deployments, workerFaults, faults, proposalFaults, lastingFaults, distances, splits, backups, promotions
     case functions, absentApps, slowDisks, hungDisks, bootClocks, restarts, switches, lostSites, lostGroups
     /// Has plans of its own.
@@ -30,6 +30,7 @@ package enum Feature: String, CaseIterable, Sendable {
         !isOfCluster
             && ![
                 .workflows, .options, .exercises, .standalone, .variables, .limits, .batches, .repetitions, .namespaces,
+                .races,
             ].contains(
                 self)
     }

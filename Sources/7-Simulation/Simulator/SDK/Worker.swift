@@ -179,6 +179,11 @@ final class Worker {
         guard let (fails, answerCount) = await work() else { return }
         if code.stumbles, random.chance(perMille: 500) { return }
         if fails || code.stumbles { return await fail(task) }
+        if code.isSlow { await caller.sleep(milliseconds: random.draw(150...400)) }
+        // After a finding, the run has to come to rest for the report.
+        if let order = WorkflowCode.breakingOrder(in: task.messages), outside.auditor.findings.isEmpty {
+            return await spoil(task, by: order)
+        }
         let (tag, digest) = (outside.nextTag(), code.digest)
         let messages = code.accept(task.messages)
         let commands = code.commands(
@@ -191,8 +196,10 @@ final class Worker {
         }
         let request = Temporal.RespondWorkflowTaskCompletedRequest(
             taskToken: task.taskToken, commands: (answers + commands).map { .init($0, summary: tag) }, identity: tag,
-            stickyAttributes: .init(workerTaskQueue: stickyQueue, scheduleToStartTimeout: .init(seconds: 2)),
-            returnNewWorkflowTask: random.chance(perMille: 700),
+            stickyAttributes: code.neglectsStickyQueue
+                ? WorkflowCode.neglectedQueue(of: execution.workflowID)
+                : .init(workerTaskQueue: stickyQueue, scheduleToStartTimeout: .init(seconds: 2)),
+            returnNewWorkflowTask: random.chance(perMille: 700), forceCreateNewWorkflowTask: code.forcesTask,
             queryResults: task.queries.mapValues { code.answer($0, in: execution.runID) },
             namespace: defaultNamespace, messages: messages, sdkMetadata: Self.sdkMetadata,
             versioningBehavior: settings.build.isEmpty ? .unspecified : isPinned ? .pinned : .autoUpgrade,
@@ -237,6 +244,23 @@ final class Worker {
             Temporal.RespondWorkflowTaskFailedRequest(
                 taskToken: task.taskToken, cause: .workflowWorkerUnhandledFailure,
                 failure: Temporal.Failure(message: "of \(identity)").encoded(), identity: identity,
+                namespace: defaultNamespace))
+    }
+
+    private func spoil(_ task: WorkflowTask, by order: [String]) async {
+        outside.auditor.noteBrokenTask(of: task.workflowExecution?.workflowID ?? "")
+        // After a new event, the next attempt counts as a first one.
+        if order.contains("signalling") {
+            let tag = outside.nextTag()
+            await caller.send(
+                Temporal.SignalWorkflowExecutionRequest(
+                    namespace: defaultNamespace, workflowExecution: task.workflowExecution, signalName: tag,
+                    requestID: tag))
+        }
+        guard order.contains("invalid") else { return await fail(task) }
+        await caller.send(
+            Temporal.RespondWorkflowTaskCompletedRequest(
+                taskToken: task.taskToken, commands: [.init(attributes: .startTimerCommandAttributes(.init()))],
                 namespace: defaultNamespace))
     }
 

@@ -25,9 +25,33 @@ struct WorkflowCode {
     private var openSteps: [Temporal.HistoryEvent] = []
     private var withdrawn: Set<Int64> = []
     private var hasStumbled = false
+    private var race: Race.Kind?
+    /// The last signal had the order `rest`.
+    private var rests = false
 
     /// The worker fails or drops this task on purpose.
     var stumbles: Bool { !hasStumbled && orders.contains(["sample", "stumble"]) }
+
+    /// Its tasks take so long that calls arrive during each of them.
+    var isSlow: Bool { [.signals, .updates, .queries].contains(race) }
+    var neglectsStickyQueue: Bool { race == .stickyQueue }
+    /// It asks for the next task at once, as during a local activity.
+    var forcesTask: Bool { race == .queries && !rests && ending == nil && eventCount < Self.busyEventCountMax }
+
+    /// So many events take longer than a query may. Then the run rests, even if its client is gone.
+    private static let busyEventCountMax: Int64 = 150
+
+    static func neglectedQueue(of workflowID: String) -> Temporal.StickyExecutionAttributes {
+        .init(
+            workerTaskQueue: .init(name: "\(workflowID)-sticky", kind: .sticky, normalName: queue),
+            scheduleToStartTimeout: .init(milliseconds: 500))
+    }
+
+    /// The order of an update that no task survives.
+    static func breakingOrder(in messages: [Temporal.Message]) -> [String]? {
+        messages.compactMap { try? Temporal.Request(decoding: $0.body?.value ?? []) }.flatMap { orders(in: $0) }
+            .first { $0[0] == "break" }
+    }
 
     private static let endings = ["finish", "complete", "fail", "continue", "cancel"]
 
@@ -57,10 +81,13 @@ struct WorkflowCode {
         switch event.attributes {
         case .workflowExecutionStartedEventAttributes(let attributes):
             start = attributes
+            race = Race.Kind.allCases.first { $0.workflowType == attributes.workflowType?.name }
             take(Self.orders(in: attributes.input))
         case .workflowExecutionSignaledEventAttributes(let signal) where !event.isStreamBatch:
             signals.append(signal.signalName)
-            take(Self.orders(in: signal.input))
+            let new = Self.orders(in: signal.input)
+            rests = new == [["rest"]]
+            take(new)
         case .workflowExecutionUpdateAdmittedEventAttributes(let update):
             if let request = try? Temporal.Request(decoding: update.request) {
                 admitted.append((request, event.eventID))
@@ -169,7 +196,8 @@ struct WorkflowCode {
         case "finish" where !isBusy, "complete":
             let result = Temporal.payloads(text: "\(workflowID) \(signals.count)")
             commands.append(.completeWorkflowExecutionCommandAttributes(.init(result: result)))
-        case "fail":
+        // A repair may need consent to repeat a step that was open.
+        case "fail" where race != .repairs || !isBusy:
             let failure = Temporal.Failure(message: "no luck", failureInfo: .applicationFailureInfo(.init()))
             commands.append(.failWorkflowExecutionCommandAttributes(.init(failure: failure.encoded())))
         case "cancel": commands.append(.cancelWorkflowExecutionCommandAttributes(.init()))
@@ -229,6 +257,11 @@ struct WorkflowCode {
                         execution: .init(workflowID: other), signalName: tag(),
                         input: Temporal.payloads(text: "- \($0)")))
             }
+        case "release":
+            let signal = Temporal.SignalExternalWorkflowExecutionCommandAttributes(
+                execution: .init(workflowID: other), signalName: tag(), input: Temporal.payloads(text: "- complete"),
+                childWorkflowOnly: true)
+            return [.signalExternalWorkflowExecutionCommandAttributes(signal)]
         case "askToCancel": return [.requestCancelExternalWorkflowExecutionCommandAttributes(.init(workflowID: other))]
         case "memo":
             let value = Temporal.Payload(metadata: Self.json, data: Array("\"\(tag())\"".utf8))

@@ -229,14 +229,4 @@ final class ScenarioClient {
         expect("liveness", "the termination of \(id)")
         terminate(id) { [unowned self] in finish() }
     }
-
-    /// Of the scenario's task queue, as the leader counts it.
-    func readBacklog(of type: Temporal.TaskQueueType = .activity, completion: @escaping (Int64) -> Void) {
-        let request = Temporal.DescribeTaskQueueRequest(
-            namespace: "default", taskQueue: .init(name: name, kind: .normal), taskQueueType: type,
-            reportStats: true)
-        call(Path.describeTaskQueue, request, Temporal.DescribeTaskQueueResponse.self) { result in
-            if case .success(let response) = result { completion(response.stats?.approximateBacklogCount ?? 0) }
-        }
-    }
 }

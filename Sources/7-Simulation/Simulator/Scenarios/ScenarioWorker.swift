@@ -16,15 +16,13 @@ final class ScenarioWorker {
     var deploymentOptions: [UInt8] = []
     private var onTask: (WorkflowTask) -> Void = { _ in }
 
-    /// - Parameter connection: for all its calls. Nil: it polls at one node and answers at another one.
-    init(
-        _ client: ScenarioClient, queue: String? = nil, namespace: String = "default", connection: NodeConnection? = nil
-    ) {
+    /// It polls at one node, and answers at another one.
+    init(_ client: ScenarioClient, namespace: String = "default") {
         self.namespace = namespace
         self.client = client
-        self.queue = queue ?? client.name
-        polls = connection ?? client.connect()
-        answers = connection ?? client.connect()
+        queue = client.name
+        polls = client.connect()
+        answers = client.connect()
     }
 
     func begin(_ onTask: @escaping (WorkflowTask) -> Void) {
@@ -67,38 +65,24 @@ final class ScenarioWorker {
         }
     }
 
-    /// - Parameter mayBeRefused: its commands are invalid on purpose.
-    func complete(
-        _ request: Temporal.RespondWorkflowTaskCompletedRequest, mayBeRefused: Bool = false,
-        completion: @escaping () -> Void = {}
-    ) {
+    func complete(_ request: Temporal.RespondWorkflowTaskCompletedRequest) {
         let expects = { (status: GRPCStatus) in
             status.code == .notFound
-                || status.code == .invalidArgument && (mayBeRefused || status.message == "UnhandledCommand")
+                || status.code == .invalidArgument && status.message == "UnhandledCommand"
         }
         client.call(
             Path.respondWorkflowTaskCompleted, request, Temporal.RespondWorkflowTaskCompletedResponse.self,
             over: answers, expects: expects
         ) { [unowned self] result in
-            completion()
             take((try? result.get())?.workflowTask)
         }
     }
 
-    func fail(_ task: WorkflowTask) {
+    private func fail(_ task: WorkflowTask) {
         let request = Temporal.RespondWorkflowTaskFailedRequest(
             taskToken: task.taskToken, cause: .workflowWorkerUnhandledFailure, namespace: namespace)
         client.call(
             Path.respondWorkflowTaskFailed, request, Temporal.RespondWorkflowTaskFailedResponse.self, over: answers,
-            expects: { $0.code == .notFound }, completion: { _ in })
-    }
-
-    /// For a query that is a task of its own.
-    func answer(_ task: WorkflowTask, _ result: [UInt8]) {
-        let request = Temporal.RespondQueryTaskCompletedRequest(
-            taskToken: task.taskToken, completedType: .answered, queryResult: result, namespace: "default")
-        client.call(
-            Path.respondQueryTaskCompleted, request, Temporal.RespondQueryTaskCompletedResponse.self, over: answers,
             expects: { $0.code == .notFound }, completion: { _ in })
     }
 }

@@ -85,7 +85,7 @@ public enum ScenarioKind: Sendable {
 
     /// Seeds with spread namespaces play these besides the ordinary ones, and so some of them twice as often.
     static let acrossShards: [ScenarioKind] = [
-        .drainage, .drainage, .adoption, .adoption, .nexus, .limits, .quotas, .schedule, .overlap, .batch,
+        .drainage, .drainage, .adoption, .nexus, .limits, .quotas, .schedule, .overlap, .batch,
     ]
 
     public static let ordinary: [ScenarioKind] = [
@@ -116,6 +116,11 @@ public enum ScenarioKind: Sendable {
         case .urls: [.webhooks, .nexus]
         case .attributes: [.attributes, .namespaces]
         case .reset: [.resets, .continuations, .children, .deletions, .repetitions]
+        case .signals, .polls, .stickyQueue: [.races]
+        case .updates: [.races, .updates]
+        case .queries: [.races, .queries]
+        case .repair: [.races, .repairs]
+        case .adoption: [.races, .children, .resets, .distances]
         default: []
         }
     }
@@ -123,13 +128,9 @@ public enum ScenarioKind: Sendable {
     /// - Parameter exercise: returns one of these exercises.
     fileprivate func make(_ client: ScenarioClient, exercise: ([ExerciseKind]) -> (any Scenario)?) -> (any Scenario)? {
         switch self {
-        case .queries: QueryScenario(client)
-        case .signals: SignalScenario(client)
-        case .updates: UpdateScenario(client)
         case .pause, .children, .withStart, .cancellation, .cron, .stall, .registry, .urls, .attributes, .reset: nil
+        case .signals, .polls, .stickyQueue, .updates, .queries, .repair, .adoption: nil
         case .operation: exercise([.operations])
-        case .polls: PollScenario(client)
-        case .stickyQueue: StickyScenario(client)
         case .rate: exercise([.pace])
         case .retention: exercise([.retention])
         case .limits: exercise([.runSlots, .activitySlots])
@@ -148,8 +149,6 @@ public enum ScenarioKind: Sendable {
         case .completion: Script(client, rule: CompletionScenario.rule, write: CompletionScenario.write)
         case .move: Script(client, rule: MoveScenario.rule, write: MoveScenario.write)
         case .swiftRepair: Script(client, rule: SwiftRepairScenario.rule, write: SwiftRepairScenario.write)
-        case .repair: Script(client, rule: RepairScenario.rule, write: RepairScenario.write)
-        case .adoption: Script(client, rule: AdoptionScenario.rule, write: AdoptionScenario.write)
         case .drainage: Script(client, rule: DrainageScenario.rule, write: DrainageScenario.write)
         case .quotas: exercise([.quotas])
         }

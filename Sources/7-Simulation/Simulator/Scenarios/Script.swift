@@ -158,17 +158,13 @@ final class Script: Scenario {
 
     // MARK: - Workers
 
-    /// Starts a worker that answers each workflow task with these commands, and completes each update with its id.
+    /// Starts a worker that answers each workflow task with these commands.
     func serveWorkflows(_ decide: @escaping (ScenarioWorker.WorkflowTask) -> [Temporal.Command.Attributes]) {
         run { [self] in
             let worker = ScenarioWorker(client, namespace: namespace)
             workers.append(worker)
             worker.begin { [unowned worker, namespace = namespace] task in
-                // As SDKs do, commands mark where the answers to updates stand in the history.
-                let answers = task.messages.flatMap(UpdateScenario.answers)
-                var completion = task.completion(
-                    answers.map { .protocolMessageCommandAttributes(.init(messageID: $0.id)) } + decide(task))
-                completion.messages = answers
+                var completion = task.completion(decide(task))
                 completion.namespace = namespace
                 worker.complete(completion)
             }

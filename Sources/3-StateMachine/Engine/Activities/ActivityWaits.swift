@@ -24,7 +24,11 @@ extension ActivityPart {
         return chosen.map { $0.wait($0.isWaiting ? .queuedActivity : $0.pause == nil ? .activity : .paused) }
     }
 
-    var waitForLostResult: Wait? { isEmpty ? nil : open.first(where: \.isInDoubt)?.wait(.lost) }
+    /// A paused step comes first, because operators find it by its reason, and no timeout ends its wait.
+    var waitForLostResult: Wait? {
+        guard !isEmpty, let lost = open.first(where: \.isInDoubt) else { return nil }
+        return run.pausedSteps.isEmpty ? lost.wait(.lost) : wait
+    }
 }
 
 extension PendingActivity {
@@ -52,7 +56,10 @@ extension PendingActivity {
                 ? attemptMilliseconds : pause?.milliseconds ?? scheduledMilliseconds,
             untilMilliseconds: isQueued || pause != nil ? 0 : attemptMilliseconds, name: attributes.activityType.name,
             activityID: attributes.activityID, attempt: attempt)
-        if kind == .lost { wait.cause = Wait.result }
+        if kind == .lost {
+            wait.cause = Wait.result
+            wait.failingActivity = wait.name
+        }
         guard kind == .activityFails || kind == .stepPaused || kind == .stepInDoubt else { return wait }
         wait.failingActivity = wait.name
         wait.message = failure?.message.shortened(to: Trouble.messageByteCountMax) ?? ""

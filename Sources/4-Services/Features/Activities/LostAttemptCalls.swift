@@ -41,10 +41,12 @@ package enum LostAttemptCalls: FeatureCalls {
         _ database: StateDatabase
     ) throws(StorageError) -> ListLostAttemptsResponse {
         let sections = [RunKind.workflow, .activity].map { StateValue.int($0.section(of: namespace)) }
+        let kinds = [Wait.Kind.lost, .workflowPaused, .stepPaused, .stepInDoubt].map { "\($0.rawValue)" }
+            .joined(separator: ", ")
         let runs = try database.all(
             """
             SELECT run FROM wait_groups g CROSS JOIN run_waits w INDEXED BY waits_by_group ON w.namespace = g.namespace AND w.wait = g.wait
-            WHERE g.namespace IN (?, ?) AND g.kind IN (\(Wait.Kind.lost.rawValue), \(Wait.Kind.workflowPaused.rawValue)) AND run > ? ORDER BY run LIMIT ?
+            WHERE g.namespace IN (?, ?) AND g.kind IN (\(kinds)) AND run > ? ORDER BY run LIMIT ?
             """, sections + [.integer(Int64(clamping: index.rawValue)), .int(pageAttemptCount)]
         ) { LogIndex($0.number(0)) }
         var page = ListLostAttemptsResponse()

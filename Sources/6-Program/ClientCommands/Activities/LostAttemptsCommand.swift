@@ -54,7 +54,7 @@ extension ActivityCommand {
             let lastCount = views.count(where: \.isLast)
             guard retry, !repeatLastAttempts, lastCount > 0 else { return }
             throw ClientFailure(
-                "Not retried, because they are last attempts: \(lastCount). Find out whether each has done its work.\n  • If so, complete it by its id with an SDK, or with 'temporal activity complete'.\n  • If not, add --repeat-last-attempts."
+                "Not retried, because they are last attempts: \(lastCount). Find out whether each has done its work.\n  • If so, use 'raftoral step complete' once it has paused. Or complete it by its id with an SDK, or with 'temporal activity complete'.\n  • If not, add --repeat-last-attempts."
             )
         }
 
@@ -81,8 +81,23 @@ extension ActivityCommand {
             }
         }
 
+        private func isPaused(_ lost: LostAttempt, _ client: ClusterClient) async throws(ClientFailure) -> Bool {
+            guard lost.isLast, !lost.workflowID.isEmpty else { return false }
+            let request = GetPausedStepsRequest(
+                namespace: scope.name, workflowID: lost.workflowID, runUUID: lost.runUUID)
+            do throws(ClientFailure) {
+                return try await client.call(request).steps.contains { $0.activityID.isExactly(lost.activityID) }
+            } catch {
+                // The run is gone, or the cluster is too old to pause steps.
+                guard error.exit == .unavailable else { return false }
+                throw error
+            }
+        }
+
         private func decide(_ lost: LostAttempt, _ client: ClusterClient) async throws(ClientFailure) -> String {
-            guard dismiss || retry && (repeatLastAttempts || !lost.isLast) else { return "waits" }
+            guard dismiss || retry && (repeatLastAttempts || !lost.isLast) else {
+                return try await isPaused(lost, client) ? "paused" : "waits"
+            }
             do throws(ClientFailure) {
                 try await client.write(
                     DecideLostAttemptRequest(

@@ -137,3 +137,12 @@ extension ExecutionMachine {
         try reader.end()
     }
 }
+
+extension MachineSettings {
+    /// The time in `ExecutionMachine.storedSettings`.
+    package static func milliseconds(inStoredSettings bytes: [UInt8]) throws(MalformedBytes) -> Int64 {
+        var reader = ByteReader(bytes)
+        _ = try MachineSettings(decoding: try reader.string())
+        return try reader.signed()
+    }
+}

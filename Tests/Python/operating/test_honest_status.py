@@ -1,5 +1,6 @@
 """The status, readiness and metrics agree with what replication and forwarding can do."""
 
+import json
 import signal
 import socket
 
@@ -9,7 +10,7 @@ from access.sign_in_servers import nginx
 from operating.admin_listener import admin_node, ask, wait_until_ready
 from support.http_client import metric
 from support.nodes import PATIENCE, failure, free_port, leader_and_followers, wait_for, wait_for_voters
-from support.temporal_player import Player
+from support.temporal_player import LONG, Player, command
 
 
 def await_status(processes, node, text):
@@ -129,3 +130,32 @@ def test_only_a_node_that_was_refused_yields_to_a_rival(processes):
     node.end()
     node = processes.node(*flags, port=own).wait_until_running()
     wait_for("readiness", lambda: metric(node, "raftoral_node_ready"))
+
+
+def test_lost_attempts_show_by_their_activity_and_as_in_doubt_once_they_pause(processes):
+    [node] = processes.cluster(1)
+
+    def run(*words):
+        code, out, err = processes.run(*words, "--address", node.address)
+        assert code == 0, out + err
+        return out
+
+    for name in "pay", "ship":
+        player = Player(node.channel, name)
+        options = {"task_queue": player.queue, "start_to_close_timeout": LONG, "retry_policy": {"maximum_attempts": 1}}
+        player.run(command("schedule_activity_task", activity_id="1", activity_type={"name": name}, **options))
+        player.call("PollActivityTaskQueue", task_queue=player.queue)
+    run("backup", "--out", "backup")
+    node.end()
+    run("restore", "--from", "backup", "--data-dir", "restored")
+    node = processes.node("--data-dir", "restored", port=node.port).wait_until_running()
+    for name in "pay", "ship":
+        await_status(processes, node, f"1  The result of an attempt of activity {name} may be lost")
+
+    player = Player(node.channel, "pay")
+    change = {"activity_options": {"start_to_close_timeout": {"seconds": 1}}, "update_mask": {"paths": ["start_to_close_timeout"]}}
+    player.call("UpdateActivityOptions", execution=player.execution, id="1", **change)
+    await_status(processes, node, "Step pay is paused")
+    assert "pay" in run("step", "list", "--query", "WaitReason = 'StepInDoubt'")
+    attempts = json.loads(run("activity", "lost", "-o", "json"))["attempts"]
+    assert {one["type"]: one["outcome"] for one in attempts} == {"pay": "paused", "ship": "waits"}

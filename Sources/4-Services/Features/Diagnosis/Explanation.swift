@@ -15,6 +15,7 @@ struct Explanation {
     /// Workers poll the queue for the other kind of tasks.
     private let isPolledOtherwise: Bool
     private let isBusy: Bool
+    private let areWritesSlow: Bool
     private let isBehindDeadlock: Bool
     /// That gets the tasks, where only other versions have workers.
     private let unpolledVersion: WorkerVersion?
@@ -28,6 +29,7 @@ struct Explanation {
         isPolledOtherwise =
             pollers[QueueName(queue.namespace, group.queue, isForActivities: !queue.isForActivities)] != nil
         isBusy = survey.isBusy(queue)
+        areWritesSlow = pollers.areWritesSlow
         isBehindDeadlock = survey.isBehindDeadlock(group)
         unpolledVersion = survey.unpolledVersions[group.id]
         similarQueue =
@@ -49,6 +51,7 @@ struct Explanation {
             switch reason {
             case .noWorker: group.cause.isEmpty ? [queue] : [queue, cause]
             case .backlog: [queue]
+            case .lost where group.cause == Wait.result: [(WaitColumn.activity.rawValue, group.activity), cause]
             case .held, .otherShard, .lost: [cause]
             case .limit: [group.kind == .admission ? type : queue, cause]
             case .workflowTaskFails, .messageLimit: [type, cause]
@@ -143,6 +146,8 @@ struct Explanation {
             if group.cause == Wait.notBegun { return "Workers cannot begin step \(name)\(failure())" }
             if group.cause == Wait.unknownType { return "Unknown activity type \(name)\(failure())" }
             return "\(isSwift ? "Step" : "Activity") \(name) keeps failing\(failure(group.cause))"
+        case .backlog where areWritesSlow:
+            return "The task queue \(queue) has a backlog of \(tasks). Writes are slow, and each task waits for them."
         case .backlog:
             return "The task queue \(queue) has a backlog of \(tasks)."
                 + (isBusy ? " Some are running, and no worker asks for more." : " Its workers do not keep up.")
@@ -156,8 +161,9 @@ struct Explanation {
             return "\(type) waits for a signal or an update, but has reached the limit of \(group.cause) for one run."
         case .held: return ofHold.summary
         case .lost where group.cause == Wait.result:
-            return
-                "The result of an attempt of activity \(name) may be lost, because time has gone back since its start."
+            // Release 0.5.0 has stored all activities in one group.
+            let subject = group.activity.isEmpty ? "an activity" : "activity \(name)"
+            return "The result of an attempt of \(subject) may be lost, because time has gone back since its start."
         case .lost where group.cause == Wait.parent:
             return "\(type) runs on, but a restore or recovery has made its parent \"\(name)\" forget its start."
         case .lost:
@@ -215,6 +221,9 @@ struct Explanation {
             return group.cause == Wait.unknownType
                 ? "Register the activity with the workers of \(queue), or correct its name \(isStandalone ? "where it is started" : "in the workflow")."
                 : "Fix the activity or what it depends on. It is retried automatically, unless you pause it."
+        case .backlog where areWritesSlow:
+            return
+                "Check the nodes' disks and network first. Check the workers if the backlog outlasts the slow writes."
         case .backlog:
             return isBusy
                 ? "If its workers are busy, add workers or slots. If they are gone, start them again."

@@ -28,7 +28,9 @@ struct Pollers: Sendable {
     let isComplete: Bool
     let hasLeader: Bool
     let foreignBusyQueues: Set<QueueName>
-    let nowMilliseconds: Int64
+    var nowMilliseconds: Int64
+    /// As this node sees it. Tasks then pile up however many workers there are.
+    var areWritesSlow = false
     /// Of the namespaces that have worker deployments. The bucket of a run depends on it.
     private(set) var names: [Namespace.Number: String] = [:]
     /// Has an element for each spread namespace.
@@ -55,6 +57,7 @@ struct Pollers: Sendable {
                 pollers.names[queue.namespaceNumber] = workflows.engine.namespaces[number: queue.namespaceNumber]?.name
             }
             pollers.shards = workflows.ownedRowsOfShards
+            pollers.areWritesSlow = workflows.group.isSlow
             completion(pollers)
         }
     }

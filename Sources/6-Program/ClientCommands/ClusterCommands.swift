@@ -46,11 +46,22 @@ package enum ClusterCommands {
                 }
             }
             let hasLeaders = asked.groups.allSatisfy { $0.leaderNodeID != .none }
-            let verdict = asked.verdict(Attendance(answering: answering, views: views), hasLeader: hasLeaders).verdict
+            let seen = asked.verdict(Attendance(answering: answering, views: views), hasLeader: hasLeaders)
+            let verdict = await verdict(checking: seen, client)
             Console.show("cluster \(asked.clusterID), asked node \(asked.nodeID) at \(asked.address): \(verdict)")
             Console.table(
                 ["ID", "ADDRESS", "GROUP", "ROLE", "MEMBER", "LAST CONTACT", "TERM", "APPLIED", "DIGEST"], rows)
             problems.print()
+        }
+
+        /// Raft's state shows neither a stop for a standby nor a disk that has just hung.
+        private func verdict(checking seen: ClusterReport, _ client: ClusterClient) async -> String {
+            let deadline = client.environment.clock.now + .seconds(3)
+            guard seen.health != .down,
+                let report = try? await client.call(GetOverviewRequest(allNamespaces: true), until: deadline).cluster,
+                report.health == .down || seen.health == .well && report.nodes.contains(where: \.isCutOff)
+            else { return seen.verdict }
+            return report.verdict
         }
 
         /// A node's own word; nil when it does not answer.

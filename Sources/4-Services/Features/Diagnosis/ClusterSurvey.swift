@@ -97,7 +97,26 @@ final class ClusterSurvey {
 extension ClusterSurvey.Result {
     var attendance: Attendance {
         let refusing = Set(failures.filter { $0.value.isRefusalOfNode }.keys)
-        return Attendance(answering: Set(answers.keys), refusing: refusing, views: status.groups + views)
+        let judged = (status.groups + views).map { found in
+            var view = found
+            for (index, replica) in view.replicas.enumerated()
+            where replica.isVoter && replica.nodeID != view.leaderNodeID && isDisabledByDisk(replica.nodeID) {
+                view.replicas[index].isCutOff = true
+            }
+            return view
+        }
+        return Attendance(answering: Set(answers.keys), refusing: refusing, views: judged)
+    }
+
+    /// The node knows this first: a leader that has seen slow writes is patient with its followers.
+    private func isDisabledByDisk(_ node: NodeID) -> Bool {
+        guard let answer = answers[node], let facts = answer.facts else { return false }
+        return !answer.diskProblem.isEmpty && !facts.unreadyReasons.isEmpty
+    }
+
+    /// Nil unless a standby has replaced the cluster. A node's report has this only as the text of `Fence.problem`.
+    var stopReason: String? {
+        answers.values.flatMap { $0.facts?.problems ?? [] }.filter { $0.hasPrefix("this cluster has stopped ") }.min()
     }
 
     /// - Parameter hasLeader: it has said who polls, which one of release 0.2.0 cannot.
@@ -141,6 +160,13 @@ extension ClusterSurvey.Result {
         if report.health == .well, report.notes.count > noteCount { report.health = .warning }
         report.notes += status.zoneAdvice + splitAdvice
         report.events = events
+        if let stopReason {
+            report.health = .down
+            report.verdict = "No workflow makes progress here, since \(stopReason)."
+            // Nobody should recover it. The nodes' own problems stay, because the switch may still need the archive.
+            report.lacksMajority = false
+            report.notes = report.notes.dropFirst(noteCount).filter { !$0.hasSuffix("\(stopReason).") }
+        }
         return report
     }
 

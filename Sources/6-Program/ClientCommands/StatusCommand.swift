@@ -35,7 +35,7 @@ package struct StatusCommand: ClientCommand {
     private func ask(_ client: ClusterClient) async throws(ClientFailure) -> GetOverviewResponse {
         let request = GetOverviewRequest(namespace: namespace, allNamespaces: namespace.isEmpty)
         var first = try await client.call(request)
-        guard first.cluster.lacksMajority else { return first }
+        guard first.cluster.lacksMajority else { return await freshest(first, request, client) }
         let (asked, seen) = (first.cluster.answeringNodeID, first.cluster.verdict)
         for node in first.cluster.nodes.filter({ !$0.answers }).prefix(Self.secondOpinionCountMax) {
             // Not through the asked node, which does not reach it.
@@ -62,13 +62,32 @@ package struct StatusCommand: ClientCommand {
         return first
     }
 
+    /// Asks the leader if the node's figures are out of date. The answer has the age of whichever are newer.
+    private func freshest(_ first: GetOverviewResponse, _ request: GetOverviewRequest, _ client: ClusterClient) async
+        -> GetOverviewResponse
+    {
+        let cluster = first.cluster
+        guard first.stateMilliseconds > 0,
+            let leader = cluster.nodes.first(where: { $0.isLeader && $0.nodeID != cluster.answeringNodeID }),
+            let found = await client.find(leader.nodeID, at: leader.address, in: cluster.clusterID),
+            var other = try? await client.call(request, by: found.route, timeout: options.timeout),
+            other.stateMilliseconds == 0 || other.stateMilliseconds > first.stateMilliseconds
+        else { return first }
+        // The asked node may have problems that the leader does not see.
+        if cluster.health != .well, other.cluster.health != .down {
+            other.cluster = cluster
+            other.health = cluster.health
+        }
+        return other
+    }
+
     /// The node's advice on the groups that a repair might help. A group has none if the node cannot tell now.
     private func advice(on overview: GetOverviewResponse, _ client: ClusterClient) async -> [[String]: Advice] {
         var advice: [[String]: Advice] = [:]
         let groups =
             overview.failures.map { [$0.namespace, $0.query] }
             + overview.problems.filter(\.mayNeedRepair).map { [$0.namespace, $0.query] }
-        for group in groups where overview.cluster.health != .down {
+        for group in groups where overview.cluster.health != .down && overview.stateMilliseconds == 0 {
             let request = PlanBatchRepairRequest(
                 namespace: group[0], query: group[1], planCountMax: Self.advisedRunCountMax)
             do { advice[group] = try await client.call(request).advice } catch {
@@ -88,9 +107,8 @@ package struct StatusCommand: ClientCommand {
             ? "" : " Archived until \(age(cluster.archiveMilliseconds, timeOfDay)) ago."
         Console.show("\(cluster.health.symbol) \(cluster.verdict)\(archive)\(backup)")
         for note in cluster.notes { Console.show("  • \(note)") }
-        if cluster.health == .down, overview.stateMilliseconds > 0 {
-            let time = overview.stateMilliseconds > 1 ? " \(age(overview.stateMilliseconds, now)) ago" : ""
-            Console.show("As this node last knew it\(time): \(overview.verdict)")
+        if overview.stateMilliseconds > 0 {
+            Console.show("\(Health.warning.symbol) \(overview.datedVerdict)")
         } else {
             let health: Health =
                 cluster.health != .down && overview.problems.isEmpty && overview.failedCount == 0 ? .well : .warning
@@ -148,6 +166,14 @@ package struct StatusCommand: ClientCommand {
         ]
         Console.show(indent + parts.filter { !$0.isEmpty }.joined(separator: ": "))
         for line in lines { Console.show(indent + line) }
+    }
+}
+
+extension GetOverviewResponse {
+    fileprivate var datedVerdict: String {
+        guard stateMilliseconds > 0 else { return verdict }
+        let time = stateMilliseconds > 1 ? "As of \(age(stateMilliseconds, nowMilliseconds)) ago" : "Last known"
+        return "The current state of the workflows is unknown. \(time): \(verdict)"
     }
 }
 
@@ -300,10 +326,11 @@ private struct StatusView: Encodable {
     var failedCount: UInt64
     var waiting: [String: UInt64]
     var learnsAboutWorkers: Bool
-    var archiveMilliseconds, backupMilliseconds: Int64?
+    var archiveMilliseconds, backupMilliseconds, stateMilliseconds: Int64?
 
     init(_ overview: GetOverviewResponse) {
-        (health, verdict) = (overview.health.name, overview.verdict)
+        (health, verdict) = (overview.health.name, overview.datedVerdict)
+        stateMilliseconds = overview.stateMilliseconds == 0 ? nil : overview.stateMilliseconds
         (clusterHealth, clusterVerdict, notes) = (
             overview.cluster.health.name, overview.cluster.verdict, overview.cluster.notes
         )

@@ -52,6 +52,9 @@ def test_a_stop_ends_polls_and_outlasts_a_restart(processes, tmp_path):
     stop = leader.cluster.StopCluster(request, timeout=PATIENCE)
     assert "has stopped" in failure(poll.future.result).details()
     wait_for("the archived stop", lambda: metric(leader, "raftoral_archive_index") >= stop.index)
+    code, out, _ = processes.run("status", "--address", leader.address)
+    assert code == 4 and "has stopped" in out.splitlines()[0] and "workflows is unknown" in out, out
+    wait_for("the verdict", lambda: "has stopped" in processes.run("cluster", "status", "--address", leader.address)[1])
     follower.end()
     again = processes.node(*ADMIN, port=follower.port).wait_until_running()
     wait_for("the refusal", lambda: "has stopped" in refusal(again))

@@ -67,12 +67,13 @@ function headline(own, failures) {
   const hasOnlyFailures = health === "HEALTH_WELL" && summary?.namespaces?.some((found) => int(found.failedCount));
   const isSettled = hasOnlyFailures && failures.length > 0 &&
     failures.every((group) => now() - int(group.lastMilliseconds) > RECENT_FAILURE_MILLISECONDS);
-  const isAboutCluster = isDown() || (!hasProblems && cluster?.health !== "HEALTH_WELL");
+  const isAboutCluster = isDown() || Boolean(stateMilliseconds) || (!hasProblems && cluster?.health !== "HEALTH_WELL");
   return [
     // Failed runs do not change the health, but a green tick above them would mislead. The warning is grey once they are old.
     verdict(hasOnlyFailures ? "HEALTH_WARNING" : health, isSettled ? "h1.settled" : "h1", isAboutCluster ? cluster?.verdict : text),
     h("p.lead",
-      isAboutCluster ? [stateMilliseconds && ["As of ", when(stateMilliseconds), ": "], text] : link(href("cluster"), cluster?.verdict),
+      isAboutCluster ? [stateMilliseconds && (int(stateMilliseconds) > 1 ? ["As of ", when(stateMilliseconds), ": "] : "Out of date: "), text]
+        : link(href("cluster"), cluster?.verdict),
       cluster?.backupMilliseconds && [" Last backup ", when(cluster.backupMilliseconds), "."],
       own.learnsAboutWorkers && " The leader is new, and does not know yet which queues have workers."),
     notes(cluster),

@@ -65,19 +65,27 @@ struct OverviewCalls {
         let name = request.namespaceName
         let asked = request.allNamespaces ? readable : [workflows.engine.namespaces[name]].compactMap { $0 }
         guard request.allNamespaces || !asked.isEmpty else { return call.failForUnknownNamespace(name) }
-        let stateMilliseconds = max(1, workflows.engine.newestMilliseconds)
         let query = OverviewQuery(
             asked, summarizing: request.allNamespaces || request.withSummary ? readable : nil, workflows)
-        DiagnosisCalls(workflows: workflows).survey(asked.map(\.number).ordered(), for: call) {
-            survey throws(StorageError) in
-            var overview = try query.answer(survey)
-            if !survey.pollers.hasLeader { overview.stateMilliseconds = stateMilliseconds }
-            return overview
-        } completion: { (found: GetOverviewResponse) in
+        scan(query, of: asked.count == 1 ? asked[0].number : nil, for: call) { found in
             var overview = found
             overview.namespaces = readable.map(\.name).ordered()
             if !request.allNamespaces { overview.usage = asked.first.map(NamespaceUsage.init(of:)) }
             completion(overview)
+        }
+    }
+
+    private func scan(
+        _ query: OverviewQuery, of namespace: Namespace.Number?, for call: any ServiceCall,
+        completion: @escaping (GetOverviewResponse) -> Void
+    ) {
+        Freshness.check(workflows) { [workflows] freshness in
+            Pollers.ask(workflows) { pollers in
+                workflows.runs.scan(
+                    for: call, of: namespace, mayBeStale: true,
+                    { database throws(StorageError) in try query.answer(database, pollers, freshness) },
+                    completion: completion)
+            }
         }
     }
 
@@ -89,8 +97,13 @@ struct OverviewCalls {
         let hasLeader = overview.stateMilliseconds == 0
         overview.cluster = nodes.report(hasLeader: hasLeader, nowMilliseconds: overview.nowMilliseconds)
         overview.cluster.groups = groups(of: nodes.status, knowing: overview.namespaces)
+        // The workflows continue in the new cluster.
+        if nodes.stopReason != nil, hasLeader {
+            overview.stateMilliseconds = max(1, workflows.engine.newestMilliseconds)
+        }
         // The group that is down is not the one of this namespace.
-        if overview.cluster.health == .down, hasLeader, !request.allNamespaces, !nodes.status.isUndivided,
+        if overview.cluster.health == .down, overview.stateMilliseconds == 0, !request.allNamespaces,
+            !nodes.status.isUndivided,
             nodes.attendance.stalledGroups.isDisjoint(with: router.shards(of: request.namespaceName).map(\.group))
         {
             overview.cluster.health = .warning

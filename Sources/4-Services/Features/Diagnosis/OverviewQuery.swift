@@ -24,8 +24,24 @@ struct OverviewQuery: Sendable {
         (schedules, group) = (workflows.scheduleTroubles, workflows.group.id)
     }
 
+    func answer(_ database: StateDatabase, _ pollers: Pollers, _ freshness: Freshness) throws(StorageError)
+        -> GetOverviewResponse
+    {
+        let outdated = try freshness.outdatedMilliseconds(of: database, hasLeader: pollers.hasLeader)
+        var judged = pollers
+        // By the present time, tasks that have long left their queues would count as a backlog.
+        if let outdated, pollers.hasLeader { judged.nowMilliseconds = outdated }
+        var overview = try answer(WaitSurvey(of: asked.keys.ordered(), judged, group: group, database))
+        guard let outdated else { return overview }
+        overview.nowMilliseconds = pollers.nowMilliseconds
+        overview.stateMilliseconds = outdated
+        overview.health = .warning
+        overview.summary?.health = .warning
+        return overview
+    }
+
     /// - Parameter survey: of the namespaces that were asked for.
-    func answer(_ survey: WaitSurvey) throws(StorageError) -> GetOverviewResponse {
+    private func answer(_ survey: WaitSurvey) throws(StorageError) -> GetOverviewResponse {
         let names = Set(asked.values)
         var report = try survey.report(
             asked, schedules: schedules, ofNamespaces: findings.filter { names.contains($0.problem.namespace) })

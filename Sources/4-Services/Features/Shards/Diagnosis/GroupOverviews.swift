@@ -27,6 +27,9 @@ struct GroupOverviews {
             guard var own, let whole else { return }
             own.namespaces = Set(whole.namespaces + [request.namespaceName]).ordered()
             own.summary = request.withSummary ? whole.summary : nil
+            if whole.stateMilliseconds > 0, own.stateMilliseconds == 0 {
+                own.summary?.verdict += " The figures of another group are out of date."
+            }
             completion(own)
         }
         ask(forNamespace: request.namespaceName) {

@@ -21,7 +21,7 @@ extension GetOverviewResponse {
         learnsAboutWorkers = parts.contains(where: \.learnsAboutWorkers)
         isFailedCountEstimate = parts.contains(where: \.isFailedCountEstimate)
         nowMilliseconds = parts.map(\.nowMilliseconds).max() ?? nowMilliseconds
-        stateMilliseconds = parts.map(\.stateMilliseconds).max() ?? 0
+        stateMilliseconds = parts.map(\.stateMilliseconds).filter { $0 > 0 }.min() ?? 0
         namespaces = Set(parts.flatMap(\.namespaces)).ordered()
         waiting = parts.flatMap(\.waiting).summed(by: WaitReason.all)
         findings = parts.flatMap(\.findings).summed(by: Finding.kinds.map(\.reason))
@@ -33,6 +33,7 @@ extension GetOverviewResponse {
         recount(from: parts.flatMap(\.problems), &summaries)
         cutLists()
         judge()
+        if stateMilliseconds > 0 { health = .warning }
         if parts.isEmpty { verdict = "No workflows are known." }
         for group in silent {
             (health, verdict) = (.warning, "\(verdict) Group \(group) does not answer, and is not counted.")

@@ -40,6 +40,12 @@ final class PaceTests: XCTestCase {
         XCTAssertEqual(pace.slack(at: 0), 0)
         pace.tick(.seconds(1), term: 1, last: 9, done: 9, now: 0)
         XCTAssertFalse(pace.isStalled)
+        XCTAssertEqual(pace.slack(at: 0), 0)
+    }
+
+    func test_twoVeryLongCommitsInARowExtendCalls() {
+        var pace = CommitPace()
+        for last: LogIndex in [8, 9, 10] { pace.tick(.seconds(25), term: 1, last: last, done: last - 1, now: 0) }
         XCTAssertEqual(pace.slack(at: 0), .milliseconds(RecentDelay.slackMillisecondsMax))
     }
 

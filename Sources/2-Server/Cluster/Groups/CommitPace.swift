@@ -43,13 +43,16 @@ struct CommitPace {
     var delays = RecentDelay()
     private var awaited: (index: LogIndex, term: Term)?
     private var waited: Nanoseconds = 0
+    private var wasLastSlow = false
 
     /// - Parameter term: nil while the group has no leader.
     mutating func tick(_ length: Nanoseconds, term: Term?, last: LogIndex, done: LogIndex, now: Nanoseconds) {
         if let awaited, awaited.term == term, awaited.index <= last {
             waited += length
             guard done >= awaited.index else { return }
-            delays.record(waited, now: now)
+            // A single hang that has ended says nothing about the next writes.
+            if !isStalled || wasLastSlow { delays.record(waited, now: now) }
+            wasLastSlow = RecentDelay.slack(for: waited) > 0
         }
         waited = 0
         awaited = last > done ? term.map { (last, $0) } : nil

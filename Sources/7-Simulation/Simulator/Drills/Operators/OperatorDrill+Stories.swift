@@ -1,0 +1,150 @@
+import RaftoralAuditor
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralOperatorMessages
+import RaftoralTemporalMessages
+
+// A story brings a workflow into a state, by moves such as "begin a b, complete a, fail b, raise b". Each workflow and each
+// activity has its own task queue, so a poll gets the task that its move means.
+extension OperatorDrill {
+    /// Returns the run id.
+    @discardableResult
+    func start(
+        _ id: String, type: String = "Order", _ story: String = "",
+        change: (inout Temporal.StartWorkflowExecutionRequest) -> Void = { _ in }
+    ) async throws -> String {
+        var request = Temporal.StartWorkflowExecutionRequest(
+            namespace: namespace, workflowID: id, workflowType: .init(name: type), taskQueue: .init(name: id),
+            workflowTaskTimeout: .init(seconds: 120), requestID: "\(client.random.next())")
+        change(&request)
+        let runID = try await client.send(request).runID
+        try await tell(id, story)
+        return runID
+    }
+
+    func tell(_ id: String, _ story: String) async throws {
+        for move in story.split(separator: ",") {
+            let words = move.split(separator: " ").map(String.init)
+            try await make(words[0], Array(words.dropFirst()), in: id)
+        }
+    }
+
+    func workflowTask(_ queue: String) async throws -> Exercise.WorkflowTask {
+        let poll = Temporal.PollWorkflowTaskQueueRequest(
+            namespace: namespace, taskQueue: .init(name: queue, kind: .normal), identity: "worker")
+        let task = try await client.call(poll, isPoll: true) { _ in true }.get()
+        return try present("a workflow task in \(queue)", task.taskToken.isEmpty ? nil : task)
+    }
+
+    func attempt(_ id: String, _ step: String) async throws -> Exercise.ActivityTask {
+        let poll = Temporal.PollActivityTaskQueueRequest(
+            namespace: namespace, taskQueue: .init(name: "\(id)/\(step)", kind: .normal), identity: "worker")
+        let task = try await client.call(poll, isPoll: true) { _ in true }.get()
+        return try present("an attempt of \(step) in \(id)", task.taskToken.isEmpty ? nil : task)
+    }
+
+    func decide(_ queue: String, _ commands: [Temporal.Command.Attributes], build: String = "") async throws {
+        let token = try await workflowTask(queue).taskToken
+        try await client.send(
+            Temporal.RespondWorkflowTaskCompletedRequest(
+                taskToken: token, commands: commands.map { .init(attributes: $0) }, namespace: namespace,
+                workerVersionStamp: build.isEmpty ? nil : .init(buildID: build)))
+    }
+
+    func failure(of step: String, _ info: Temporal.ApplicationFailureInfo = .init(type: "Down")) -> [UInt8] {
+        Temporal.Failure(message: "\(step) has no answer", failureInfo: .applicationFailureInfo(info)).encoded()
+    }
+
+    private func make(_ move: String, _ names: [String], in id: String) async throws {
+        let name = names.first ?? "code"
+        func fail(_ info: Temporal.ApplicationFailureInfo) async throws {
+            let token = try await attempt(id, name).taskToken
+            try await client.send(
+                Temporal.RespondActivityTaskFailedRequest(
+                    taskToken: token, failure: failure(of: name, info), namespace: namespace,
+                    lastHeartbeatDetails: Temporal.payloads(text: "progress")))
+        }
+        func failTask(_ cause: Temporal.WorkflowTaskFailedCause, _ failure: [UInt8]) async throws {
+            let token = try await workflowTask(id).taskToken
+            try await client.send(
+                Temporal.RespondWorkflowTaskFailedRequest(
+                    taskToken: token, cause: cause, failure: failure, namespace: namespace))
+        }
+        switch move {
+        case "child": try await make(name, Array(names.dropFirst()), in: id + "-child")
+        // The workflow's code.
+        case "begin": try await decide(id, names.map { command(beginning: $0, in: id) })
+        case "build": try await decide(id, [], build: name)
+        case "return":
+            try await decide(
+                id, [.completeWorkflowExecutionCommandAttributes(.init(result: Temporal.payloads(text: name)))])
+        case "raise": try await decide(id, [.failWorkflowExecutionCommandAttributes(.init(failure: failure(of: name)))])
+        case "decline":
+            try await decide(
+                id,
+                [.failWorkflowExecutionCommandAttributes(.init(failure: failure(of: name, .init(nonRetryable: true))))])
+        case "continue": try await decide(id, [.continueAsNewWorkflowExecutionCommandAttributes(.init())])
+        case "cancelFirst":
+            try await decide(id, [.requestCancelActivityTaskCommandAttributes(.init(scheduledEventID: 5))])
+        case "hang": _ = try await workflowTask(id)
+        case "crash": try await failTask(.workflowWorkerUnhandledFailure, failure(of: name, .init(type: "Bug")))
+        case "overflow": try await failTask(.grpcMessageTooLarge, [])
+        case "diverge":
+            try await failTask(
+                .nonDeterministicError,
+                Temporal.Failure(message: "[TMPRL1100] type of scheduled event '\(name)'").encoded())
+        // An attempt of an activity. Without a delay of its own, a failure ends the activity.
+        case "take": _ = try await attempt(id, name)
+        case "complete":
+            let token = try await attempt(id, name).taskToken
+            try await client.send(Temporal.RespondActivityTaskCompletedRequest(taskToken: token, namespace: namespace))
+        case "fail": try await fail(.init(type: "Down"))
+        case "refuse": try await fail(.init(type: "Declined", nonRetryable: true))
+        case "retry": try await fail(.init(type: "Down", nextRetryDelay: .init(milliseconds: 1)))
+        case "retryLater": try await fail(.init(type: "Down", nextRetryDelay: .init(seconds: 900)))
+        case "pollLater": try await fail(.init(type: "Down", nextRetryDelay: .init(seconds: 900), category: 1))
+        // Clients and operators.
+        case "signal": try await client.signal(id, name)
+        case "terminate": try await client.terminate(id)
+        case "cancel":
+            try await client.send(
+                Temporal.RequestCancelWorkflowExecutionRequest(
+                    namespace: namespace, workflowExecution: .init(workflowID: id)))
+        case "pause" where names.isEmpty:
+            try await client.send(Temporal.PauseWorkflowExecutionRequest(namespace: namespace, workflowID: id))
+        case "pause":
+            try await client.send(
+                Temporal.PauseActivityExecutionRequest(namespace: namespace, workflowID: id, activityID: "id-\(name)"))
+        case "dismiss": try await client.send(DismissFailureRequest(namespace: namespace, workflowID: id, reason: name))
+        default: preconditionFailure("a story has the unknown move '\(move)'")
+        }
+    }
+
+    /// `hour`, `day` and `moment` are timers. The activity `once` has a single attempt, `pausing` chooses to
+    /// pause, and `undo` compensates for `a`.
+    private func command(beginning name: String, in id: String) -> Temporal.Command.Attributes {
+        let timerSeconds: [String: Int64] = ["moment": 2, "hour": 3_600, "day": 86_400]
+        if let seconds = timerSeconds[name] {
+            return .startTimerCommandAttributes(.init(timerID: name, startToFireTimeout: .init(seconds: seconds)))
+        }
+        if name == "child" || name == "abandonedChild" {
+            return .startChildWorkflowExecutionCommandAttributes(
+                .init(
+                    workflowID: id + "-child", workflowType: .init(name: "Part"), taskQueue: .init(name: id + "-child"),
+                    parentClosePolicy: name == "child" ? .terminate : .abandon)
+            )
+        }
+        var step = Temporal.ScheduleActivityTaskCommandAttributes(
+            activityID: "id-\(name)", activityType: .init(name: name), taskQueue: .init(name: "\(id)/\(name)"),
+            input: Temporal.payloads(text: name),
+            scheduleToCloseTimeout: .init(seconds: 3_600), startToCloseTimeout: .init(seconds: 600),
+            retryPolicy: .init(initialInterval: .init(seconds: 7_200), maximumAttempts: name == "once" ? 1 : 9))
+        if name == "pausing" { step.retryPolicy?.nonRetryableErrorTypes = ["RaftoralOnMaxAttempts:pause"] }
+        if name == "undo" {
+            step.activityID = "undo a#1"
+            step.input = Temporal.Payloads(payloads: [.init(metadata: ["undoes": Array("id-a".utf8)])]).encoded()
+        }
+        return .scheduleActivityTaskCommandAttributes(step)
+    }
+}

@@ -1,3 +1,9 @@
 extension Drill {
-    static let ofSwift: [Drill] = []
+    static let ofSwift: [Drill] = [
+        SwiftStage.drill("swiftSteps", SwiftCase.ofSteps + SwiftCase.ofPauses + SwiftCase.ofSagas),
+        SwiftStage.drill("swiftMessages", SwiftCase.ofMessages + SwiftCase.ofChildren + SwiftCase.ofActivities),
+        SwiftStage.drill("swiftRuns", SwiftCase.ofReplays + SwiftCase.ofCalls),
+        client("swiftLists") { try await SwiftListDrill(client: $0).play() },
+        client("swiftVariables") { try await SwiftVariableDrill($0).play() },
+    ]
 }

@@ -56,6 +56,7 @@ final class SimulatedMember {
 
     /// The group that its flags name.
     var joinedGroup: GroupID?
+    var isNonVoter = false
     private var port: UInt16 = 7000
     /// The machine is gone for good.
     private(set) var isLost = false

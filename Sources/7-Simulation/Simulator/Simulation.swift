@@ -404,6 +404,7 @@ final class Simulation {
             limits: limits(of: member.slot))
         (configuration.repairsFromPeers, configuration.listensBeforeBootstrap) = (isRepairing, false)
         moves.configure(&configuration, of: member)
+        configuration.isNonVoter = member.isNonVoter
         if member.joinedGroup == .spare {
             configuration.isSpare = true
         } else {

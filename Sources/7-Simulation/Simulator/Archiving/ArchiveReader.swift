@@ -14,7 +14,7 @@ struct ArchiveReader {
 
     private let world = SimulatedWorld(seed: 1)
     private let loop: SimulatedLoop
-    private let chain: ArchiveChain
+    let chain: ArchiveChain
 
     init(_ archive: SimulatedArchive, _ clusterID: String, _ group: GroupID = .firstWorkflows) {
         loop = SimulatedLoop(world: world, host: "reader")
@@ -95,7 +95,7 @@ struct ArchiveReader {
         }
     }
 
-    private func extract(_ target: ReplayTarget, _ limits: Limits) async throws -> ArchivePoint {
+    func extract(_ target: ReplayTarget, _ limits: Limits) async throws -> ArchivePoint {
         let network = SimulatedNetwork(world: world)
         let environment = loop.environment(network: network.interface(of: loop), disk: FaultDisk(), randomSeed: 1)
         return try await Extraction.run(
@@ -113,7 +113,7 @@ struct ArchiveReader {
         }
     }
 
-    private func problem(_ command: @escaping () async throws -> String?) -> String? {
+    func problem(_ command: @escaping () async throws -> String?) -> String? {
         var problem: String? = "the command does not end"
         loop.run { do { problem = try await command() } catch { problem = "\(error)" } }
         while world.step(until: .seconds(3_600)) {}

@@ -138,7 +138,8 @@ extension Examination {
 
     /// No plan lasts as long as its archive keeps its log.
     func watchPruning() {
-        guard let archive = cluster.archive else { return }
+        // A drill sets a short span, and checks it by itself.
+        guard let archive = cluster.archive, !plan.has("drill") else { return }
         let check = archive.bucket.didDelete
         archive.bucket.didDelete = { [unowned outside] name in
             check(name)

@@ -274,7 +274,7 @@ extension SimulationOptions {
         (groups.nodeCount, groups.firstShardCount, groups.ledgerPauseMilliseconds) = (
             plan.nodeCount, plan.shardCount, nil
         )
-        groups.spreadPerMille = 700
+        groups.spreadPerMille = isDrill ? 0 : 700
         options.groupProfile = groups
         return options
     }

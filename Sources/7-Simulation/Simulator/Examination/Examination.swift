@@ -268,7 +268,10 @@ extension SimulationOptions {
         }
         options.groupProfile = nil
         options.hasTightLimits = hasTightLimits || seed % 2 == 0 && !isDrill
-        options.register = { registry, _ in SwiftCode.register(in: &registry) }
+        options.register = { registry, _ in
+            SwiftCode.register(in: &registry)
+            if isDrill { SwiftStage.register(in: &registry) }
+        }
         guard plan.hasGroups else { return options }
         var groups = GroupProfile()
         (groups.nodeCount, groups.firstShardCount, groups.ledgerPauseMilliseconds) = (

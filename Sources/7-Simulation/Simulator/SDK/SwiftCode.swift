@@ -22,7 +22,6 @@ enum SwiftCode {
     private static func failTwice(_ token: StepToken) throws { if token.attempt <= 2 { throw Outage() } }
 
     static func register(in registry: inout WorkflowRegistry) {
-        SwiftStage.register(in: &registry)
         // Its step fails twice. Then it records a value that it cannot read back.
         registry.register(Auditor.stallingType) { (context, _: String) in
             try await context.step("write", retry: .init(attemptCountMax: .max)) { try failTwice($0) }

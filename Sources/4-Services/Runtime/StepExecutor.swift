@@ -64,9 +64,10 @@ extension RunExecution {
                 [scheduler = executor.scheduler, hasLease = runtime.admitsAttempt] in
                 !scheduler.isFinishing.load(ordering: .relaxed) && hasLease()
             }
+            let isSimulated = runtime.stepExecutor === executor.scheduler.loop
             let scope = StepScope(run: executor, executor: threads.asUnownedTaskExecutor())
             return try await StepScope.$current.withValue(scope) {
-                try await ThreadBody.run(body, token, on: threads, if: admitsAttempt)
+                try await ThreadBody.run(body, token, on: threads, isSimulated: isSimulated, if: admitsAttempt)
             }
         }
         executor.scheduler.begin(name, of: executor)

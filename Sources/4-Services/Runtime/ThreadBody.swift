@@ -22,8 +22,9 @@ final class ThreadBody: Sendable {
 
     private init(_ body: @escaping StepBody) { self.body = body }
 
+    /// - Parameter isSimulated: the threads are really the loop, and no other thread may take part.
     static func run(
-        _ body: StepBody, _ token: StepToken, on threads: any TaskExecutor,
+        _ body: StepBody, _ token: StepToken, on threads: any TaskExecutor, isSimulated: Bool,
         if admitsAttempt: @escaping @Sendable () -> Bool
     ) async throws -> Payload {
         try Task.checkCancellation()
@@ -34,7 +35,7 @@ final class ThreadBody: Sendable {
                 try await task.value
             } onCancel: {
                 attempt.withdrawal.set()
-                DispatchQueue.global().async { task.cancel() }
+                if isSimulated { task.cancel() } else { DispatchQueue.global().async { task.cancel() } }
             }
         }
     }

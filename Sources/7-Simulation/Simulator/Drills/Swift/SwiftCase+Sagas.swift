@@ -58,9 +58,9 @@ extension SwiftCase {
             try await run.expect("b failed 1") {
                 try await context.saga { saga -> Int in
                     try await saga.step(
-                        "a", timeout: .milliseconds(100), on: .eventLoop, late("a"), undo: run.undo("a"))
+                        "a", timeout: .milliseconds(100), late("a"), undo: run.undo("a"))
                     return try await context.step(
-                        "b", timeout: .milliseconds(100), retry: .none, on: .eventLoop, late("b"))
+                        "b", timeout: .milliseconds(100), retry: .none, late("b"))
                 }
             }
         },

@@ -44,7 +44,7 @@ extension SwiftCase {
         },
         code("timeout", effects: "a1 a2") { context, run in
             try await run.expect("2") {
-                try await context.step("a", timeout: .milliseconds(300), on: .eventLoop) { (token: StepToken) -> Int in
+                try await context.step("a", timeout: .milliseconds(300)) { (token: StepToken) -> Int in
                     try run.act("a", token)
                     for _ in 1...3 {
                         try await context.pause(for: .milliseconds(200))
@@ -126,7 +126,7 @@ extension SwiftCase {
             }
             let found: Int? = try await context.saga { saga in
                 try await withThrowingTaskGroup(of: Int.self) { group -> Int? in
-                    group.addTask { try await saga.step("a", on: .eventLoop, body, undo: run.undo("a", result: nil)) }
+                    group.addTask { try await saga.step("a", body, undo: run.undo("a", result: nil)) }
                     try await context.sleep(for: .milliseconds(300))
                     group.cancelAll()
                     return try? await group.next()
@@ -145,7 +145,7 @@ extension SwiftCase {
             try await run.expect("c failed 2 outage") {
                 try await context.step("c", retry: twice.onMaxAttempts(.fail), run.body("c", failing: 9))
             }
-            try await context.step("d", timeout: .milliseconds(20), retry: twice, on: .eventLoop) {
+            try await context.step("d", timeout: .milliseconds(20), retry: twice) {
                 try await context.pause(for: .seconds(1))
             }
             try await run.expect("0") { try await context.step("e") { Lossy() }.number }

@@ -4,8 +4,6 @@ import RaftoralRuntime
 
 /// The code of a Swift workflow, what its client does, and what must come of both. The code checks what its calls return. At its end
 /// it waits for a restart of the nodes, so a replay makes the same checks again.
-///
-/// A body that suspends belongs on `.eventLoop`: any other one is cancelled from a real thread, which no seed controls.
 struct SwiftCase: Sendable {
     typealias Code = @Sendable (WorkflowContext, SwiftTrial) async throws -> Void
     typealias Calls = @Sendable (SwiftTrial) async throws -> Void

@@ -259,7 +259,7 @@ if Context.environment["RAFTORAL_OPTIMIZE"] != nil {
     // The tests spend little time in these, which compile in a third of the time without optimization.
     let unoptimized = [
         "OperatorMessages", "ClientCommands", "Transfer", "Arguments", "ClusterClient", "Web", "Audit", "Features",
-        "Auditor", "Archive", "ObjectStores", "Access",
+        "Auditor", "Simulator", "Archive", "ObjectStores", "Access",
     ].map(targetName)
     for target in package.targets {
         let isLibrary = target.type == .regular && target.path?.hasPrefix("Sources/") == true

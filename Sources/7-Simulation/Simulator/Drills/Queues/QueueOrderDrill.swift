@@ -74,7 +74,10 @@ struct QueueOrderDrill: QueueDrill {
         }
         try await set("d", to: 0)
         try await set("f", to: 1)
-        for id in ["f", "e", "d", "c", "a", "b"] { try await finish(take(id), [activity(id)]) }
+        for id in ["f", "e", "d", "c", "a", "b"] {
+            // An activity that sets only another field still waits at the level of its run.
+            try await finish(take(id), [id == "f" ? activity(id, priority: .init(fairnessWeight: 2)) : activity(id)])
+        }
         try await set("c", to: 1)
         try await set("f", to: 4)
         for id in ["c", "e", "d", "f", "a", "b"] { try await takeActivity(id) }

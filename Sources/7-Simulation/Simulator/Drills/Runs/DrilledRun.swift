@@ -196,9 +196,12 @@ final class DrilledRun: RunDrilling {
         return value
     }
 
-    /// Changes the memo and the search attributes. A null removes its key.
+    /// Changes the memo and the search attributes. A null or an empty list removes its key.
     func upsert() async throws {
-        let (memo, attributes) = (draw.memo(removes: true), draw.attributes(removes: true))
+        let memo = draw.memo(removes: true)
+        var attributes = draw.attributes(removes: true)
+        let empty = json("[]", type: "KeywordList")
+        attributes.indexedFields["Tags"] = empty
         try await work([
             .modifyWorkflowPropertiesCommandAttributes(.init(upsertedMemo: memo)),
             .upsertWorkflowSearchAttributesCommandAttributes(.init(searchAttributes: attributes)),
@@ -208,7 +211,7 @@ final class DrilledRun: RunDrilling {
         let null = json("null")
         for (key, value) in memo.fields { request.memo?.fields[key] = value == null.encoded() ? nil : value }
         for (key, value) in attributes.indexedFields {
-            request.searchAttributes?.indexedFields[key] = value.data == null.data ? nil : value
+            request.searchAttributes?.indexedFields[key] = value.data == null.data || value == empty ? nil : value
         }
     }
 }

@@ -72,7 +72,8 @@ function headline(own, failures) {
     // Failed runs do not change the health, but a green tick above them would mislead. The warning is grey once they are old.
     verdict(hasOnlyFailures ? "HEALTH_WARNING" : health, isSettled ? "h1.settled" : "h1", isAboutCluster ? cluster?.verdict : text),
     h("p.lead",
-      isAboutCluster ? [stateMilliseconds && (int(stateMilliseconds) > 1 ? ["As of ", when(stateMilliseconds), ": "] : "Out of date: "), text]
+      isAboutCluster
+        ? [stateMilliseconds && (int(stateMilliseconds) > 1 ? ["As of ", when(stateMilliseconds), ": "] : "Out of date: "), text]
         : link(href("cluster"), cluster?.verdict),
       cluster?.backupMilliseconds && [" Last backup ", when(cluster.backupMilliseconds), "."],
       own.learnsAboutWorkers && " The leader is new, and does not know yet which queues have workers."),

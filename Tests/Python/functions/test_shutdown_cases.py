@@ -5,8 +5,8 @@ import signal
 import pytest
 from grpc import StatusCode
 
+from functions.proxied_sites import COMPLETED, HEARTBEAT, refusal, shorten_leases, site  # noqa: F401
 from functions.sites import needs_raftoral
-from functions.test_slow_cluster_cases import COMPLETED, HEARTBEAT, refusal, shorten_leases, site  # noqa: F401
 from support.nodes import PATIENCE, wait_for
 
 # ruff: noqa: F811

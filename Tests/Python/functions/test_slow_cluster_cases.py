@@ -8,49 +8,19 @@ from grpc import StatusCode
 from raftoral import CallError
 from raftoral._wire import pace
 
-from functions.sites import Site, needs_raftoral, result
+from functions.proxied_sites import COMPLETED, HEARTBEAT, POLL, refusal, shorten_leases, site  # noqa: F401
+from functions.sites import needs_raftoral, result
 from support.grpc_proxy import Proxy
 from support.nodes import PATIENCE, wait_for
 
+# ruff: noqa: F811
 pytestmark = needs_raftoral
-HEARTBEAT, COMPLETED, POLL = "RecordActivityTaskHeartbeat", "RespondActivityTaskCompleted", "PollActivityTaskQueue"
-
-
-@pytest.fixture
-def site(processes, address, language):
-    """Its workers call through a proxy, which has a hook for each method in `hooks`."""
-
-    def hook(call):
-        return opened.hooks.get(call.method, lambda _: None)(call)
-
-    with Proxy(address, hook) as proxy, Site(processes, address, language, program="payments", lease=120) as opened:
-        opened.hooks, opened.proxy, opened.options["address"] = {}, proxy, proxy.address
-        yield opened
-
-
-def shorten_leases(site, seconds):
-    """Only for the worker, so that a busy machine ends no lease on the node."""
-
-    def poll(call):
-        (task := call.forward()).heartbeat_timeout.seconds = seconds
-        return task
-
-    def complete(call):
-        for task in (answer := call.forward()).activity_tasks:
-            task.heartbeat_timeout.seconds = seconds
-        return answer
-
-    site.hooks |= {POLL: poll, "RespondWorkflowTaskCompleted": complete}
 
 
 def hang(call):
     if call.context.add_callback((ended := threading.Event()).set):
         ended.wait(PATIENCE)
     call.fail(StatusCode.DEADLINE_EXCEEDED)
-
-
-def refusal(code, text="not now"):
-    return lambda call: call.fail(code, text)
 
 
 def await_calls(site, method, count):

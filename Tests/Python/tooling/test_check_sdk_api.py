@@ -48,7 +48,7 @@ def root(tmp_path):
 def test_internal_changes_and_comments_pass(root):
     change(root, f"{PYTHON}/_client/handle.py", "async def _info(", "async def _described(")
     change(root, f"{PYTHON}/_worker/worker.py", "class Worker:", "class Worker(object):")
-    change(root, f"{TYPESCRIPT}/options.d.ts", "It counts from 1.", "The first is 1.")
+    change(root, f"{TYPESCRIPT}/options.d.ts", "The attempt number, starting at 1.", "The first is 1.")
     assert check(root) == (0, "")
 
 

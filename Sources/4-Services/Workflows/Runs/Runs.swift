@@ -241,8 +241,10 @@ package final class Runs {
     /// - Parameter followsChanges: false when only the end of the run concerns the caller.
     /// - Parameter timeout: after how long `action` answers the call instead.
     /// - Parameter namesRun: the request finds this run also after another one has taken its workflow id.
+    /// - Parameter endsAtMove: no router would take the call to another group, so a split ends it as its timeout does.
     package func wait(
-        for run: Execution, followsChanges: Bool, namesRun: Bool = false, _ call: any ServiceCall,
+        for run: Execution, followsChanges: Bool, namesRun: Bool = false, endsAtMove: Bool = false,
+        _ call: any ServiceCall,
         timeout: (after: Nanoseconds, action: () -> Void)? = nil,
         answer: @escaping (Execution, RunWaiters.Rejection?) -> Bool
     ) {
@@ -252,7 +254,7 @@ package final class Runs {
         if !namesRun { call.forbidRepetition() }
         let (index, namespace, hash) = (run.id.index, run.state.namespace, run.workflowHash)
         // The answer after a timeout names the run, which a repetition in another group might not find again.
-        let earlyAnswer = namesRun ? nil : timeout?.action
+        let earlyAnswer = namesRun && !endsAtMove ? nil : timeout?.action
         if engine.mayHaveMoved(namespace, hash: hash) { return earlyAnswer?() ?? call.failAsMoved() }
         let waiter = RunWaiters.Waiter(call, followsChanges: followsChanges) { [self] rejection in
             if let current = engine.cache[index], current.namespace?.isOwned == true, !current.isStray {

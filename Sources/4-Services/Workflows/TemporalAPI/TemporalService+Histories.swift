@@ -152,7 +152,8 @@ extension TemporalService {
         }
         runs.wait(
             for: run, followsChanges: request.historyEventFilterType != .closeEvent,
-            namesRun: request.execution?.runID.isEmpty == false || !request.nextPageToken.isEmpty, call,
+            namesRun: request.execution?.runID.isEmpty == false || !request.nextPageToken.isEmpty,
+            endsAtMove: request.waitNewEvent && !workflows.callsFollowMoves, call,
             timeout: (runs.longPoll(for: call), giveEmptyPage)
         ) { run, _ in answer(request, run, first, call) }
     }

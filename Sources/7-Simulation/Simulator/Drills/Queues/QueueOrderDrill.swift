@@ -83,7 +83,7 @@ struct QueueOrderDrill: QueueDrill {
         for id in ["c", "e", "d", "f", "a", "b"] { try await takeActivity(id) }
     }
 
-    /// Each queue comes to 2 tasks a second in another way.
+    /// Each queue is limited to 2 tasks per second by a different setting.
     func playRates() async throws {
         func rate(_ value: Float) -> ConfigUpdate.RateLimitUpdate { .init(rateLimit: .init(requestsPerSecond: value)) }
         try await configure("queue") { $0.updateQueueRateLimit = rate(2) }

@@ -168,6 +168,36 @@ final class ActivityTests: XCTestCase {
         XCTAssertEqual(bench.end(tokens[0]), .done)
     }
 
+    private func scheduleEagerly(_ task: TaskToken) -> [TaskToken] {
+        let result = bench.complete(task, .activity("a", eager: true), .activity("b", eager: true))
+        return if case .completed(_, let tokens, _) = result { tokens } else { [] }
+    }
+
+    func test_aRepeatedCompletionGetsTheSameAttemptsUntilTheirWorkerHasReported() {
+        bench.start()
+        var task = bench.take()
+        let (tokens, events) = (scheduleEagerly(task), bench.events)
+        XCTAssertEqual(tokens.count, 2)
+        for _ in 0..<2 { XCTAssertEqual(scheduleEagerly(task), tokens) }
+        XCTAssertEqual(bench.events, events)
+        bench.pass(100)
+        _ = bench.apply(.heartbeat(.init(target: .init(token: tokens[0]))))
+        XCTAssertEqual(scheduleEagerly(task), [tokens[1]])
+        task.check ^= 2
+        XCTAssertEqual(scheduleEagerly(task), [])
+    }
+
+    func test_anEagerAttemptIsEitherReturnedOrDeliveredAgain() {
+        bench.start()
+        let task = bench.take()
+        let tokens = scheduleEagerly(task)
+        _ = bench.apply(.returnActivity(token: tokens[0]))
+        XCTAssertEqual(scheduleEagerly(task), [tokens[1]])
+        _ = bench.apply(.returnActivity(token: tokens[1]))
+        XCTAssertNotEqual(bench.end(tokens[0]), .done)
+        XCTAssertEqual(bench.end(tokens[1]), .done)
+    }
+
     func test_anActivityCanBeEndedByItsID() {
         begin(.activity("a"))
         _ = bench.takeActivity()

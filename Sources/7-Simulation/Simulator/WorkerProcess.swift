@@ -23,6 +23,8 @@ final class WorkerProcess {
     private var cache: [String: WorkerWorkflow] = [:]
     /// The cached runs that may have events which a restore has undone.
     private var staleRunIDs: Set<String> = []
+    /// A completion that is sent twice brings its attempts twice.
+    private var eagerTokens: Set<[UInt8]> = []
     private var isOver = false
 
     private typealias Path = TemporalWorkflowServicePath
@@ -210,7 +212,9 @@ final class WorkerProcess {
             cache[run] = workflow
             staleRunIDs.remove(run)
             if let next = answer.workflowTask { take(next) }
-            for activity in answer.activityTasks { execute(activity) }
+            for activity in answer.activityTasks where eagerTokens.insert(activity.taskToken).inserted {
+                execute(activity)
+            }
         }
     }
 

@@ -45,7 +45,8 @@ def test_polls_grow_until_they_outlast_a_commit_and_their_tasks_count(site):
     assert site.result("regular") is None
 
 
-def test_a_lost_answer_to_a_workflow_task_costs_no_single_attempt(site):
+@pytest.mark.parametrize("attempts", [1, 2])
+def test_a_lost_answer_to_a_workflow_task_costs_no_attempt(site, attempts):
     def lose(call):
         site.hooks.clear()
         call.forward()
@@ -54,7 +55,23 @@ def test_a_lost_answer_to_a_workflow_task_costs_no_single_attempt(site):
     site.hooks["RespondWorkflowTaskCompleted"] = lose
     site.open_gate("up")
     site.worker()
-    assert site.result("pays", {}) == "paid" and site.effects() == ["begins"]
+    assert site.result("pays", {"attempts": attempts}) == "paid" and site.effects() == ["begins"]
+
+
+def test_a_completion_without_an_answer_fetches_its_attempt_through_the_next_node(site):
+    def swallow(call):
+        # A busy machine must not end the lease on the node.
+        for command in call.request.commands:
+            if command.HasField("schedule_activity_task_command_attributes"):
+                command.schedule_activity_task_command_attributes.heartbeat_timeout.seconds = 600
+        call.forward()
+        hang(call)
+
+    site.hooks["RespondWorkflowTaskCompleted"] = swallow
+    other = site.enter_context(Proxy(site.address))
+    site.open_gate("up")
+    site.worker(address=f"{site.proxy.address},{other.address}", lease=6)
+    assert site.result("pays", {"attempts": 2}) == "paid" and site.effects() == ["begins"]
 
 
 def test_a_heartbeat_without_an_answer_is_sent_through_the_next_node(site):

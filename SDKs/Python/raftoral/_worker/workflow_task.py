@@ -23,8 +23,10 @@ OPEN_WORK_COUNT_MAX = 1_000
 INPUT_BYTE_COUNT_MAX = 1 << 20
 # A run stops at this part of its history's limits, because the server would terminate it at the end.
 HISTORY_SHARE_MAX = 0.95
-# The answer to a completion brings attempts, which a repeated call does not get. So it must outlast the first slow commit.
+# The answer to a completion brings tasks, so it must outlast the first slow commit.
 _COMPLETION_SECONDS = 30
+# Our server gives a repeated call the same attempts. So that call comes within their lease, and also after an outage.
+_REPEAT_SECONDS_MIN, _REPEAT_SECONDS_MAX = 2, 600
 _EVENTS_OF_STEP = 6
 _REFUSALS = "PERMISSION_DENIED", "OUT_OF_RANGE"
 Completion = pb.RespondWorkflowTaskCompletedRequest
@@ -205,7 +207,10 @@ class WorkflowTask:
         # Encoded messages merge when they are joined.
         common = self.runs.sticky_fields if self.runs.cache.count_max and not self.worker.is_stopping else self.runs.plain_fields
         data = completion.SerializeToString() + common
-        self.worker.channel.send(pb.RespondWorkflowTaskCompleted, data, self.answered, _COMPLETION_SECONDS, self.worker.lease)
+        timeout, patience = float(_COMPLETION_SECONDS), self.worker.lease
+        if self.eager and self.worker.client.limits.pauses_steps:
+            timeout, patience = min(timeout, max(self.worker.lease / 2, _REPEAT_SECONDS_MIN)), _REPEAT_SECONDS_MAX
+        self.worker.channel.send(pb.RespondWorkflowTaskCompleted, data, self.answered, timeout, patience)
 
     def answered(self, error: CallError | None, answer: pb.RespondWorkflowTaskCompletedResponse) -> None:
         if error:

@@ -23,8 +23,11 @@ import { type Disturbances, expose, RECURRENCE_MILLISECONDS_MAX } from "./distur
 const OPEN_WORK_COUNT_MAX = 1_000;
 // The inputs that one workflow task sends. Further ones follow in the next.
 const INPUT_BYTE_COUNT_MAX = 1 << 20;
-// The answer to a completion brings attempts, which a repeated call does not get. So it must outlast the first slow commit.
+// The answer to a completion brings tasks, so it must outlast the first slow commit.
 const COMPLETION_MILLISECONDS = 30_000;
+// Our server gives a repeated call the same attempts. So that call comes within their lease, and also after an outage.
+const REPEAT_MILLISECONDS_MIN = 2_000;
+const REPEAT_MILLISECONDS_MAX = 600_000;
 const EVENTS_OF_STEP = 6;
 export const COMPLETE = "RespondWorkflowTaskCompleted";
 export type WorkflowTask = api.PollWorkflowTaskQueueResponse;
@@ -120,6 +123,10 @@ export class Turn {
       const data = await client.seal(COMPLETE, client.encode(COMPLETE, completion, common));
       sent = performance.now();
       const options = { timeout: COMPLETION_MILLISECONDS, patience: worker.app.lease };
+      if (this.eagerCount && client.limits.pausesSteps) {
+        options.timeout = Math.min(options.timeout, Math.max(worker.app.lease / 2, REPEAT_MILLISECONDS_MIN));
+        options.patience = REPEAT_MILLISECONDS_MAX;
+      }
       this.accept(await client.channel.send(COMPLETE, data, options), sent);
     } catch (error) {
       // The server repeats the task, and a new replay takes the place of this one.

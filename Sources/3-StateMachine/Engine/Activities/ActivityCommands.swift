@@ -17,7 +17,8 @@ extension ExecutionCommand.ReturnActivity: AnyLevelCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         if engine.noteLingering(ActivityTarget(token: token), hasEnded: true, &change) { return .done }
         return try engine.update(engine.task(token.run), &change) { run, change throws(ExecutionRejection) in
-            try run.activities.takeBack(token, &change)
+            if change.rules.redeliversEagerAttempts, run.activities.isRedelivered(token) { return .done }
+            return try run.activities.takeBack(token, &change)
         }
     }
 }

@@ -57,8 +57,11 @@ extension ActivityPart {
     }
 
     /// The worker that scheduled them begins with them at once, as far as they fit into its answer.
-    func startEagerly(_ scheduledIDs: [Int64], identity: String, _ change: inout Change) -> [TaskToken] {
+    func startEagerly(_ scheduledIDs: [Int64], after task: TaskToken, identity: String, _ change: inout Change)
+        -> [TaskToken]
+    {
         guard !scheduledIDs.isEmpty else { return [] }
+        let requestID = change.rules.redeliversEagerAttempts ? EagerRequestID.first(task) : "\(change.index)"
         // The next workflow task needs room for its updates and its first event; the others follow in pages.
         let first = run.workflowTask.previousStartedEventID + 1
         var left =
@@ -77,7 +80,7 @@ extension ActivityPart {
             left -= fixedByteCount + run.history.slice(from: scheduledID, through: scheduledID).count
             if left < 0, change.rules.fillsAnswers { break }
             if let token = try? handOut(
-                activity: index, to: run.version.ofLastTask, identity: identity, requestID: "\(change.index)", change)
+                activity: index, to: run.version.ofLastTask, identity: identity, requestID: requestID, change)
             {
                 tokens.append(token)
             }

@@ -22,4 +22,6 @@ extension Rules {
     var discountsJumps: Bool { isLevel10 }
     /// A parent takes over a child whose start a rewind has lost. Before: its second start failed, or ran the child again.
     package var findsForgottenChildren: Bool { isLevel10 }
+    /// A repeated completion gets its eager attempts again. Before: they timed out without having run.
+    var redeliversEagerAttempts: Bool { isLevel10 }
 }

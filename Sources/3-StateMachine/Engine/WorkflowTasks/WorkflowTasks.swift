@@ -253,6 +253,10 @@ package struct WorkflowTaskPart: RunPart {
     func complete(
         _ completion: ExecutionCommand.CompleteWorkflowTask, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
+        if change.rules.redeliversEagerAttempts, pending?.startedIndex != completion.token.startedIndex {
+            let activities = run.activities.redeliver(to: completion)
+            if !activities.isEmpty { return .completed(next: nil, activities: activities) }
+        }
         let task = try startedTask(completion.token)
         let request = completion.request
         if isOverextended(task, by: request, change) {
@@ -311,7 +315,8 @@ package struct WorkflowTaskPart: RunPart {
         let hasNews = run.flushBufferedEvents(change)
         if hasNews || request.forceCreateNewWorkflowTask { schedule(&change) }
         if run.updates.areWaiting { schedule(&change, isSpeculative: true) }
-        let activities = run.activities.startEagerly(outcome.eagerActivities, identity: request.identity, &change)
+        let activities = run.activities.startEagerly(
+            outcome.eagerActivities, after: completion.token, identity: request.identity, &change)
         let next = startNext(for: request, &change)
         if isExtended { didExtend(task, by: request, delivered) }
         return .completed(next: next, activities: activities)

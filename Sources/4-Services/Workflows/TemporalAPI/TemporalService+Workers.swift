@@ -69,7 +69,7 @@ extension TemporalService {
         for place in request.commands.indices where request.commands[place].hasLongDurations {
             completion.commands[place].shortenDurations()
         }
-        // If this response were lost, nobody could return an eager attempt, and no retry would replace it.
+        // If this response were lost and the worker gave up, no retry would replace the eager attempt.
         for place in request.commands.indices {
             guard case .scheduleActivityTaskCommandAttributes(var activity) = completion.commands[place].attributes,
                 activity.requestEagerExecution, activity.retryPolicy?.maximumAttempts == 1

@@ -207,8 +207,13 @@ final class Worker {
         let call = outside.auditor.call(.decision, tag, on: execution.workflowID)
         // A task that leaves no event need not be stored.
         call.mustAct = !request.commands.isEmpty
+        var eagerTokens: Set<[UInt8]> = []
         for _ in 0..<answerCount {
             guard let answer = try? await caller.send(request, noting: [call]).get() else { continue }
+            // A repeated completion brings the same attempts.
+            let tokens = answer.activityTasks.map(\.taskToken)
+            if !tokens.isEmpty, answer.workflowTask == nil, eagerTokens.isSuperset(of: tokens) { continue }
+            eagerTokens.formUnion(tokens)
             if answer.resetHistoryEventID == 0, failureCount == self.failureCount { cache[execution.runID] = replayed }
             for activity in answer.activityTasks { machine.loop.run { [self] in await execute(activity, of: era) } }
             if let next = answer.workflowTask { machine.loop.run { [self] in await take(next, of: era) } }

@@ -8,11 +8,12 @@ import XCTest
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 
-/// The only attempt of an activity is not spent on a worker whose node has a disk that hangs.
+/// No attempt of an activity is spent on a worker whose node has a disk that hangs.
 final class StrandedTaskTests: ClusterOfThree {
     private typealias Path = TemporalWorkflowServicePath
     private let queue = Temporal.TaskQueue(name: "q", kind: .normal)
     private var callers: [TestCaller] = []
+    private var completed: Result<[UInt8], GRPCStatus>?
 
     override var idlesAfterJoins: Bool { false }
 
@@ -43,7 +44,9 @@ final class StrandedTaskTests: ClusterOfThree {
     }
 
     /// The worker at the first of these nodes polls, and schedules the activity just after their disks have begun to hang.
-    private func scheduleActivity(hanging victims: [TestMachine], isEager: Bool, polls: Bool) throws {
+    private func scheduleActivity(hanging victims: [TestMachine], isEager: Bool, polls: Bool, attempts: Int32 = 1)
+        throws
+    {
         let start = Temporal.StartWorkflowExecutionRequest(
             namespace: "default", workflowID: "w", workflowType: .init(name: "t"), taskQueue: queue, requestID: "r",
             requestEagerExecution: true)
@@ -57,7 +60,7 @@ final class StrandedTaskTests: ClusterOfThree {
         for victim in victims { victim.stallsLog = true }
         let activity = Temporal.ScheduleActivityTaskCommandAttributes(
             activityID: "pay", activityType: .init(name: "pay"), taskQueue: queue,
-            startToCloseTimeout: .init(seconds: 10), retryPolicy: .init(maximumAttempts: 1),
+            startToCloseTimeout: .init(seconds: 10), retryPolicy: .init(maximumAttempts: attempts),
             requestEagerExecution: isEager)
         let completion = Temporal.RespondWorkflowTaskCompletedRequest(
             taskToken: try XCTUnwrap(started.eagerWorkflowTask).taskToken,
@@ -65,7 +68,7 @@ final class StrandedTaskTests: ClusterOfThree {
                 .init(commandType: .scheduleActivityTask, attributes: .scheduleActivityTaskCommandAttributes(activity))
             ],
             namespace: "default")
-        worker.ask(Path.respondWorkflowTaskCompleted, completion.encoded())
+        worker.ask(Path.respondWorkflowTaskCompleted, completion.encoded()) { [weak self] in self?.completed = $0 }
         letTimePass(.seconds(1))
     }
 
@@ -75,6 +78,26 @@ final class StrandedTaskTests: ClusterOfThree {
         XCTAssertEqual(task.activityID, "pay")
         XCTAssertEqual(task.attempt, 1)
     }
+
+    private func assertEagerAttemptArrives(hanging victim: TestMachine) throws {
+        try scheduleActivity(hanging: [victim], isEager: true, polls: false, attempts: 2)
+        waitUntil("the completion is answered") { completed != nil }
+        let tasks = try Temporal.RespondWorkflowTaskCompletedResponse(decoding: XCTUnwrap(completed).get())
+            .activityTasks
+        XCTAssertEqual(tasks.map(\.attempt), [1])
+        victim.stallsLog = false
+        letTimePass(.seconds(2))
+        let report = Temporal.RespondActivityTaskCompletedRequest(
+            taskToken: try XCTUnwrap(tasks.first).taskToken, namespace: "default")
+        _ = try call(Path.respondActivityTaskCompleted, report.encoded(), at: leader())
+    }
+
+    func test_aFollowerGetsAnEagerAttemptFromItsLeader() throws {
+        let leader = try leader()
+        try assertEagerAttemptArrives(hanging: XCTUnwrap(machines.first { $0 !== leader }))
+    }
+
+    func test_aFormerLeaderGetsAnEagerAttemptFromTheNext() throws { try assertEagerAttemptArrives(hanging: leader()) }
 
     func test_aFollowerTakesNoSingleAttemptEagerly() throws {
         let leader = try leader()

@@ -66,6 +66,24 @@ extension Router {
         call.onCancel = { [weak forwarded] in forwarded?.cancel() }
     }
 
+    /// Repeats a call that this node is still handling. The caller gets the leader's response if that comes first, but none of its errors.
+    package func alsoAskLeader<Request: MethodRequest>(_ call: any ServiceCall, _ request: Request) {
+        guard group.isRunning, group.protocolLevel >= Version.applicationsLevel, let address = group.leaderAddress,
+            let own = groups?.directory.ownGroup
+        else { return }
+        var routing = routing(toLeaderOf: .group(own), keepsTime: false)
+        (routing.groupID, routing.clusterID, routing.principal) = (own, group.clusterID, call.principal)
+        let message = ForwardedCall(method: Request.methodPath, request: request.encoded(), routing: routing)
+        let timeout = Nanoseconds.milliseconds(limits.node.proposalTimeoutMilliseconds) + group.slack
+        leaderChannels.call(RaftServicePath.forward, message.encoded(), to: group.leader, at: address, timeout: timeout)
+        { result in
+            guard let answer = try? ForwardedAnswer(decoding: result.get()), answer.hasCode(.ok),
+                answer.detour == .noDetour
+            else { return }
+            call.respond(answer.response)
+        }
+    }
+
     /// Takes forwarded calls away from a former leader. One that has died says nothing, and a poll would wait there until its
     /// connection is found to be dead.
     package func follow(leader newLeader: NodeID) {

@@ -284,7 +284,7 @@ extension TaskDispatcher {
 }
 
 extension Temporal.Command {
-    fileprivate var asksForEagerActivity: Bool {
+    var asksForEagerActivity: Bool {
         guard case .scheduleActivityTaskCommandAttributes(let activity) = attributes else { return false }
         return activity.requestEagerExecution
     }

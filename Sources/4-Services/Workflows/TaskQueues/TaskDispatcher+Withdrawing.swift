@@ -22,6 +22,12 @@ extension TaskDispatcher {
         returns.askLeader(toRequeue: requestIDs)
     }
 
+    /// Called with every tick of a follower.
+    func repeatStrandedCompletions() {
+        guard !completions.isEmpty, group.isSlow, group.leader != .none, let router = returns.router else { return }
+        completions.repeatOverdue(at: group.leader, by: router, now: now)
+    }
+
     /// The offer's command may still be applied. Its task then goes back to its queue.
     func abandonOffer(_ requestID: String, minute: Int = 1) {
         offered[requestID] = .released

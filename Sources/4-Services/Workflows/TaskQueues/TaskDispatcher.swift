@@ -40,6 +40,7 @@ package final class TaskDispatcher {
     /// Workers that may get a task by a command under way, by the request ids of their polls.
     var offered = OfferedPollers()
     var nextWithdrawalAt: Nanoseconds = 0
+    var completions = UnappliedCompletions()
     /// The tasks of forwarded polls. A node forwards a poll again when it loses the answer or the leader.
     var recentTasks = RecentTasks()
     package lazy var workers = WorkerList(limits: node.limits.node)
@@ -352,7 +353,10 @@ package final class TaskDispatcher {
         followLeader()
         batcher.flush()
         carriedQueries.dropExpired(now: now)
-        guard isLeading else { return withdrawStrandedOffers() }
+        guard isLeading else {
+            repeatStrandedCompletions()
+            return withdrawStrandedOffers()
+        }
         let stickySpan = Nanoseconds.milliseconds(node.limits.node.stickyQueueMilliseconds)
         for key in watched.ordered() {
             watched.remove(key)

@@ -79,23 +79,32 @@ extension TemporalService {
         }
         let command = ExecutionCommand.CompleteWorkflowTask(
             token: token, request: completion, functions: functions(startedBy: completion.commands, call))
-        execute(.completeWorkflowTask(command), for: call) { result in
-            guard case .completed(let next, let activities, let resetEventID) = result else { return nil }
-            let run = engine.run(token.run)
-            // They are handed out already: a worker that has gone gives them back.
-            if call.isCancelled {
-                reached("a worker is gone when its completion is applied")
-                if let next { dispatcher.returns.requeue(workflowTask: next) }
-                for token in activities { dispatcher.returns.requeue(activity: token) }
-            }
-            let tasks = activities.compactMap { run?.activities.taskAnswer($0) }
-            let byteCount = next == nil ? 0 : tasks.reduce(0) { $0 + 8 + $1.encoded().count }
-            return Temporal.RespondWorkflowTaskCompletedResponse(
-                workflowTask: next.flatMap {
-                    dispatcher.workflowTaskAnswer($0, hasCache: true, beside: byteCount)
-                },
-                activityTasks: tasks, resetHistoryEventID: resetEventID)
+        let isEager = completion.commands.contains { $0.asksForEagerActivity }
+        let number = isEager ? dispatcher.completions.add(call, request, now: dispatcher.now) : nil
+        dispatcher.propose(.completeWorkflowTask(command), in: namespace, by: call.principal) { result in
+            if let number { dispatcher.completions.remove(number) }
+            call.respond(to: result) { response(toCompletionOf: token, $0, call) }
         }
+    }
+
+    private func response(toCompletionOf token: TaskToken, _ result: ExecutionResult, _ call: any ServiceCall) -> (
+        any WireMessage
+    )? {
+        guard case .completed(let next, let activities, let resetEventID) = result else { return nil }
+        let run = engine.run(token.run)
+        // They are handed out already: a worker that has gone gives them back.
+        if call.isCancelled {
+            reached("a worker is gone when its completion is applied")
+            if let next { dispatcher.returns.requeue(workflowTask: next) }
+            for token in activities { dispatcher.returns.requeue(activity: token) }
+        }
+        let tasks = activities.compactMap { run?.activities.taskAnswer($0) }
+        let byteCount = next == nil ? 0 : tasks.reduce(0) { $0 + 8 + $1.encoded().count }
+        return Temporal.RespondWorkflowTaskCompletedResponse(
+            workflowTask: next.flatMap {
+                dispatcher.workflowTaskAnswer($0, hasCache: true, beside: byteCount)
+            },
+            activityTasks: tasks, resetHistoryEventID: resetEventID)
     }
 
     func respondWorkflowTaskFailed(_ call: any ServiceCall, _ request: Temporal.RespondWorkflowTaskFailedRequest) {

@@ -110,7 +110,8 @@ protoc --proto_path=proto --include_imports --descriptor_set_out="$fresh/own.bin
 place "$fresh" Sources/1-Foundations/Protobuf/Generated FieldNumbers.swift
 
 # The messages of the SDKs.
-"$(scripts/venv.sh Examples)" -B scripts/generators/sdk_descriptors.py "$fresh/own.bin" >"$fresh/messages.binpb"
+protoc --proto_path=proto --include_imports --descriptor_set_out="$fresh/sdk.bin" raftoral.proto diagnosis.proto steps.proto
+"$(scripts/venv.sh Examples)" -B scripts/generators/sdk_descriptors.py "$fresh/sdk.bin" >"$fresh/messages.binpb"
 place "$fresh" SDKs/Python/raftoral/_wire messages.binpb
 "$(scripts/venv.sh Examples)" -B scripts/generators/sdk_stub.py "$fresh/messages.binpb" >"$fresh/schema_types.pyi"
 place "$fresh" SDKs/Python/raftoral/_wire schema_types.pyi

@@ -2,8 +2,8 @@
 
 usage: sdk_descriptors.py OWN
 
-OWN has the descriptors of raftoral.proto. Temporal's come from the package `temporalio`, as in public_descriptors.py: the node's
-own have bytes in the place of payloads.
+OWN has the descriptors of Raftoral's services. Temporal's come from the package `temporalio`, as in public_descriptors.py: the
+node's own have bytes in the place of payloads.
 """
 
 import importlib
@@ -11,7 +11,7 @@ import sys
 from graphlib import TopologicalSorter
 from pathlib import Path
 
-from google.protobuf import descriptor_pb2
+from google.protobuf import descriptor_pb2, descriptor_pool
 from public_descriptors import needed_types, pruned
 from request_table import Descriptor, message_type, service_files
 
@@ -22,10 +22,12 @@ METHODS = {
         UpdateWorkflowExecution PollWorkflowExecutionUpdate CreateSchedule DescribeSchedule UpdateSchedule ShutdownWorker
         PollWorkflowTaskQueue RespondWorkflowTaskCompleted RespondWorkflowTaskFailed RespondQueryTaskCompleted
         PollActivityTaskQueue RecordActivityTaskHeartbeat RespondActivityTaskCompleted RespondActivityTaskFailed
-        RespondActivityTaskCanceled RegisterNamespace""",
+        RespondActivityTaskCanceled RegisterNamespace ListWorkflowExecutions CountWorkflowExecutions PatchSchedule
+        DeleteSchedule DescribeTaskQueue UpdateTaskQueueConfig""",
     "operatorservice": "DeleteNamespace",
     "testservice": "LockTimeSkipping UnlockTimeSkipping Sleep",
 }
+OWN_METHODS = "GetWorkerLimits CreateLimit CreateRate SetLimit ListLimits GetWaits GetPausedSteps AnswerStep"
 
 
 def roots() -> list[Descriptor]:
@@ -41,6 +43,21 @@ def roots() -> list[Descriptor]:
     return [message_type(f"temporal.api.{name}") for name in names]
 
 
+def own_file(own: Path) -> descriptor_pb2.FileDescriptorProto:
+    """The messages of Raftoral's own calls, merged into one file."""
+    pool = descriptor_pool.DescriptorPool()
+    files = [
+        pool.AddSerializedFile(one.SerializeToString())
+        for one in descriptor_pb2.FileDescriptorSet.FromString(own.read_bytes()).file
+    ]
+    names = [f"raftoral.{name}{kind}" for name in OWN_METHODS.split() for kind in ("Request", "Response")]
+    types = set(needed_types([pool.FindMessageTypeByName(name) for name in names]))
+    merged = descriptor_pb2.FileDescriptorProto(name="raftoral.proto", syntax="proto3")
+    for file in files:
+        merged.MergeFrom(pruned(file, types))
+    return merged
+
+
 def descriptors(own: Path) -> descriptor_pb2.FileDescriptorSet:
     types = needed_types(roots())
     files = {one.file.name: one.file for one in types.values()}
@@ -48,9 +65,7 @@ def descriptors(own: Path) -> descriptor_pb2.FileDescriptorSet:
     result = descriptor_pb2.FileDescriptorSet()
     for name in TopologicalSorter(imports).static_order():
         result.file.add(name=name, syntax="proto3", dependency=imports[name]).MergeFrom(pruned(files[name], set(types)))
-    ours = [one for file in descriptor_pb2.FileDescriptorSet.FromString(own.read_bytes()).file for one in file.message_type]
-    limits = [one for one in ours if one.name.startswith("GetWorkerLimits")]
-    result.file.add(name="raftoral.proto", package="raftoral", syntax="proto3", message_type=limits)
+    result.file.append(own_file(own))
     return result
 
 

@@ -20,7 +20,9 @@ SCALARS = {
     Field.TYPE_BOOL: ("bool", "boolean"),
     Field.TYPE_FLOAT: ("float", "number"),
     Field.TYPE_DOUBLE: ("double", "number"),
-    **dict.fromkeys((Field.TYPE_INT32, Field.TYPE_INT64, Field.TYPE_UINT32, Field.TYPE_ENUM), ("integer", "number")),
+    **dict.fromkeys(
+        (Field.TYPE_INT32, Field.TYPE_INT64, Field.TYPE_UINT32, Field.TYPE_UINT64, Field.TYPE_ENUM), ("integer", "number")
+    ),
 }
 
 

@@ -16,6 +16,8 @@ _SERVICES = {
     "temporal.api.operatorservice.v1": "OperatorService",
     "temporal.api.testservice.v1": "TestService",
 }
+# The calls of a package's further services.
+_SERVICES_BY_CALL = {"GetWaits": "DiagnosisService", "GetPausedSteps": "StepService", "AnswerStep": "StepService"}
 
 pool = descriptor_pool.DescriptorPool()
 
@@ -26,7 +28,7 @@ class Method(Generic[Request, Response]):
     def __init__(self, request: type[Request], response: type[Response]) -> None:
         package, _, name = request.DESCRIPTOR.full_name.rpartition(".")
         self.name: str = name.removesuffix("Request")
-        self.path = f"/{package}.{_SERVICES[package]}/{self.name}"
+        self.path = f"/{package}.{_SERVICES_BY_CALL.get(self.name, _SERVICES[package])}/{self.name}"
         self.request = request
         self.response = response
 

@@ -194,6 +194,16 @@ TASK_QUEUE_TYPE_UNSPECIFIED: Final = 0
 TASK_QUEUE_TYPE_WORKFLOW: Final = 1
 TASK_QUEUE_TYPE_ACTIVITY: Final = 2
 TASK_QUEUE_TYPE_NEXUS: Final = 3
+BUILD_ID_TASK_REACHABILITY_UNSPECIFIED: Final = 0
+BUILD_ID_TASK_REACHABILITY_REACHABLE: Final = 1
+BUILD_ID_TASK_REACHABILITY_CLOSED_WORKFLOWS_ONLY: Final = 2
+BUILD_ID_TASK_REACHABILITY_UNREACHABLE: Final = 3
+DESCRIBE_TASK_QUEUE_MODE_UNSPECIFIED: Final = 0
+DESCRIBE_TASK_QUEUE_MODE_ENHANCED: Final = 1
+RATE_LIMIT_SOURCE_UNSPECIFIED: Final = 0
+RATE_LIMIT_SOURCE_API: Final = 1
+RATE_LIMIT_SOURCE_WORKER: Final = 2
+RATE_LIMIT_SOURCE_SYSTEM: Final = 3
 WORKFLOW_TASK_FAILED_CAUSE_UNSPECIFIED: Final = 0
 WORKFLOW_TASK_FAILED_CAUSE_UNHANDLED_COMMAND: Final = 1
 WORKFLOW_TASK_FAILED_CAUSE_BAD_SCHEDULE_ACTIVITY_ATTRIBUTES: Final = 2
@@ -276,6 +286,40 @@ UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_ACCEPTED: Final = 2
 UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_COMPLETED: Final = 3
 UPDATE_ADMITTED_EVENT_ORIGIN_UNSPECIFIED: Final = 0
 UPDATE_ADMITTED_EVENT_ORIGIN_REAPPLY: Final = 1
+WAIT_REASON_UNSPECIFIED: Final = 0
+WAIT_REASON_NO_WORKER: Final = 1
+WAIT_REASON_WORKFLOW_TASK_FAILS: Final = 2
+WAIT_REASON_ACTIVITY_FAILS: Final = 3
+WAIT_REASON_BACKLOG: Final = 4
+WAIT_REASON_LIMIT: Final = 5
+WAIT_REASON_CALLBACK_FAILS: Final = 90
+WAIT_REASON_OPERATION_FAILS: Final = 80
+WAIT_REASON_NO_HANDLER: Final = 81
+WAIT_REASON_MESSAGE_LIMIT: Final = 150
+WAIT_REASON_HELD: Final = 160
+WAIT_REASON_OTHER_SHARD: Final = 170
+WAIT_REASON_LOST: Final = 171
+WAIT_REASON_STEP_PAUSED: Final = 500
+WAIT_REASON_STEP_IN_DOUBT: Final = 501
+WAIT_REASON_STEP_OVERDUE: Final = 502
+WAIT_REASON_IMPORT: Final = 161
+WAIT_REASON_CALLBACK_LOST: Final = 151
+WAIT_REASON_SCHEDULE_STOPPED: Final = 152
+WAIT_REASON_DEADLOCK: Final = 153
+WAIT_REASON_RUNS_FAIL: Final = 154
+WAIT_REASON_NEAR_LIMIT: Final = 155
+WAIT_REASON_TERMINATED: Final = 156
+WAIT_REASON_QUOTA: Final = 157
+WAIT_REASON_QUEUED: Final = 6
+WAIT_REASON_WORKFLOW_TASK: Final = 7
+WAIT_REASON_ACTIVITY: Final = 8
+WAIT_REASON_PAUSED: Final = 9
+WAIT_REASON_WORKFLOW_PAUSED: Final = 95
+WAIT_REASON_CHILD: Final = 10
+WAIT_REASON_OPERATION: Final = 82
+WAIT_REASON_TIMER: Final = 11
+WAIT_REASON_DELAYED_START: Final = 12
+WAIT_REASON_SIGNAL: Final = 13
 
 class Any(_Base, well_known_types.Any):
     type_url: str
@@ -696,6 +740,60 @@ class PollerPoolInfo(_Base):
     target_pollers: int
     def __init__(self, *, target_pollers: int | None = ...) -> None: ...
 
+class TaskQueueVersioningInfo(_Base):
+    current_deployment_version: Final[WorkerDeploymentVersion]
+    current_version: str
+    ramping_deployment_version: Final[WorkerDeploymentVersion]
+    ramping_version: str
+    ramping_version_percentage: float
+    update_time: Final[Timestamp]
+    def __init__(self, *, current_deployment_version: WorkerDeploymentVersion | _Fields | None = ..., current_version: str | None = ..., ramping_deployment_version: WorkerDeploymentVersion | _Fields | None = ..., ramping_version: str | None = ..., ramping_version_percentage: float | None = ..., update_time: Timestamp | _Fields | None = ...) -> None: ...
+
+class TaskQueueVersionSelection(_Base):
+    build_ids: Final[RepeatedScalarFieldContainer[str]]
+    unversioned: bool
+    all_active: bool
+    def __init__(self, *, build_ids: Iterable[str] | None = ..., unversioned: bool | None = ..., all_active: bool | None = ...) -> None: ...
+
+class TaskQueueVersionInfo(_Base):
+    types_info: Final[MessageMap[int, TaskQueueTypeInfo]]
+    task_reachability: int
+    def __init__(self, *, types_info: Mapping[int, TaskQueueTypeInfo | _Fields] | None = ..., task_reachability: int | str | None = ...) -> None: ...
+
+class TaskQueueTypeInfo(_Base):
+    pollers: Final[RepeatedCompositeFieldContainer[PollerInfo]]
+    stats: Final[TaskQueueStats]
+    def __init__(self, *, pollers: Iterable[PollerInfo | _Fields] | None = ..., stats: TaskQueueStats | _Fields | None = ...) -> None: ...
+
+class TaskQueueStats(_Base):
+    approximate_backlog_count: int
+    approximate_backlog_age: Final[Duration]
+    tasks_add_rate: float
+    tasks_dispatch_rate: float
+    rate_limiting_active: bool
+    def __init__(self, *, approximate_backlog_count: int | None = ..., approximate_backlog_age: Duration | _Fields | None = ..., tasks_add_rate: float | None = ..., tasks_dispatch_rate: float | None = ..., rate_limiting_active: bool | None = ...) -> None: ...
+
+class TaskQueueStatus(_Base):
+    backlog_count_hint: int
+    read_level: int
+    ack_level: int
+    rate_per_second: float
+    task_id_block: Final[TaskIdBlock]
+    def __init__(self, *, backlog_count_hint: int | None = ..., read_level: int | None = ..., ack_level: int | None = ..., rate_per_second: float | None = ..., task_id_block: TaskIdBlock | _Fields | None = ...) -> None: ...
+
+class TaskIdBlock(_Base):
+    start_id: int
+    end_id: int
+    def __init__(self, *, start_id: int | None = ..., end_id: int | None = ...) -> None: ...
+
+class PollerInfo(_Base):
+    last_access_time: Final[Timestamp]
+    identity: str
+    rate_per_second: float
+    worker_version_capabilities: Final[WorkerVersionCapabilities]
+    deployment_options: Final[WorkerDeploymentOptions]
+    def __init__(self, *, last_access_time: Timestamp | _Fields | None = ..., identity: str | None = ..., rate_per_second: float | None = ..., worker_version_capabilities: WorkerVersionCapabilities | _Fields | None = ..., deployment_options: WorkerDeploymentOptions | _Fields | None = ...) -> None: ...
+
 class StickyExecutionAttributes(_Base):
     worker_task_queue: Final[TaskQueue]
     schedule_to_start_timeout: Final[Duration]
@@ -714,6 +812,37 @@ class PollerGroupsInfo(_Base):
 class PollerScalingDecision(_Base):
     poll_request_delta_suggestion: int
     def __init__(self, *, poll_request_delta_suggestion: int | None = ...) -> None: ...
+
+class RateLimit(_Base):
+    requests_per_second: float
+    def __init__(self, *, requests_per_second: float | None = ...) -> None: ...
+
+class ConcurrencyLimit(_Base):
+    concurrent_tasks: int
+    def __init__(self, *, concurrent_tasks: int | None = ...) -> None: ...
+
+class ConfigMetadata(_Base):
+    reason: str
+    update_identity: str
+    update_time: Final[Timestamp]
+    def __init__(self, *, reason: str | None = ..., update_identity: str | None = ..., update_time: Timestamp | _Fields | None = ...) -> None: ...
+
+class RateLimitConfig(_Base):
+    rate_limit: Final[RateLimit]
+    metadata: Final[ConfigMetadata]
+    def __init__(self, *, rate_limit: RateLimit | _Fields | None = ..., metadata: ConfigMetadata | _Fields | None = ...) -> None: ...
+
+class ConcurrencyLimitConfig(_Base):
+    concurrency_limit: Final[ConcurrencyLimit]
+    metadata: Final[ConfigMetadata]
+    def __init__(self, *, concurrency_limit: ConcurrencyLimit | _Fields | None = ..., metadata: ConfigMetadata | _Fields | None = ...) -> None: ...
+
+class TaskQueueConfig(_Base):
+    queue_rate_limit: Final[RateLimitConfig]
+    fairness_keys_rate_limit_default: Final[RateLimitConfig]
+    fairness_weight_overrides: Final[ScalarMap[str, float]]
+    queue_concurrency_limit: Final[ConcurrencyLimitConfig]
+    def __init__(self, *, queue_rate_limit: RateLimitConfig | _Fields | None = ..., fairness_keys_rate_limit_default: RateLimitConfig | _Fields | None = ..., fairness_weight_overrides: Mapping[str, float] | None = ..., queue_concurrency_limit: ConcurrencyLimitConfig | _Fields | None = ...) -> None: ...
 
 class WorkerPollerInfo(_Base):
     current_pollers: int
@@ -2439,6 +2568,33 @@ class TerminateWorkflowExecutionRequest(_Base):
 class TerminateWorkflowExecutionResponse(_Base):
     def __init__(self) -> None: ...
 
+class ListWorkflowExecutionsRequest(_Base):
+    namespace: str
+    page_size: int
+    next_page_token: bytes
+    query: str
+    def __init__(self, *, namespace: str | None = ..., page_size: int | None = ..., next_page_token: bytes | None = ..., query: str | None = ...) -> None: ...
+
+class ListWorkflowExecutionsResponse(_Base):
+    executions: Final[RepeatedCompositeFieldContainer[WorkflowExecutionInfo]]
+    next_page_token: bytes
+    def __init__(self, *, executions: Iterable[WorkflowExecutionInfo | _Fields] | None = ..., next_page_token: bytes | None = ...) -> None: ...
+
+class CountWorkflowExecutionsRequest(_Base):
+    namespace: str
+    query: str
+    def __init__(self, *, namespace: str | None = ..., query: str | None = ...) -> None: ...
+
+class CountWorkflowExecutionsResponse(_Base):
+    count: int
+    groups: Final[RepeatedCompositeFieldContainer[_CountWorkflowExecutionsResponse_AggregationGroup]]
+    def __init__(self, *, count: int | None = ..., groups: Iterable[_CountWorkflowExecutionsResponse_AggregationGroup | _Fields] | None = ...) -> None: ...
+
+class _CountWorkflowExecutionsResponse_AggregationGroup(_Base):
+    group_values: Final[RepeatedCompositeFieldContainer[Payload]]
+    count: int
+    def __init__(self, *, group_values: Iterable[Payload | _Fields] | None = ..., count: int | None = ...) -> None: ...
+
 class RespondQueryTaskCompletedRequest(_Base):
     task_token: bytes
     completed_type: int
@@ -2495,6 +2651,36 @@ class DescribeWorkflowExecutionResponse(_Base):
     pending_nexus_operations: Final[RepeatedCompositeFieldContainer[PendingNexusOperationInfo]]
     workflow_extended_info: Final[WorkflowExecutionExtendedInfo]
     def __init__(self, *, execution_config: WorkflowExecutionConfig | _Fields | None = ..., workflow_execution_info: WorkflowExecutionInfo | _Fields | None = ..., pending_activities: Iterable[PendingActivityInfo | _Fields] | None = ..., pending_children: Iterable[PendingChildExecutionInfo | _Fields] | None = ..., pending_workflow_task: PendingWorkflowTaskInfo | _Fields | None = ..., callbacks: Iterable[CallbackInfo | _Fields] | None = ..., pending_nexus_operations: Iterable[PendingNexusOperationInfo | _Fields] | None = ..., workflow_extended_info: WorkflowExecutionExtendedInfo | _Fields | None = ...) -> None: ...
+
+class DescribeTaskQueueRequest(_Base):
+    namespace: str
+    task_queue: Final[TaskQueue]
+    task_queue_type: int
+    report_stats: bool
+    report_config: bool
+    include_task_queue_status: bool
+    api_mode: int
+    versions: Final[TaskQueueVersionSelection]
+    task_queue_types: Final[RepeatedScalarFieldContainer[int]]
+    report_pollers: bool
+    report_task_reachability: bool
+    def __init__(self, *, namespace: str | None = ..., task_queue: TaskQueue | _Fields | None = ..., task_queue_type: int | str | None = ..., report_stats: bool | None = ..., report_config: bool | None = ..., include_task_queue_status: bool | None = ..., api_mode: int | str | None = ..., versions: TaskQueueVersionSelection | _Fields | None = ..., task_queue_types: Iterable[int | str] | None = ..., report_pollers: bool | None = ..., report_task_reachability: bool | None = ...) -> None: ...
+
+class DescribeTaskQueueResponse(_Base):
+    pollers: Final[RepeatedCompositeFieldContainer[PollerInfo]]
+    stats: Final[TaskQueueStats]
+    stats_by_priority_key: Final[MessageMap[int, TaskQueueStats]]
+    versioning_info: Final[TaskQueueVersioningInfo]
+    config: Final[TaskQueueConfig]
+    effective_rate_limit: Final[_DescribeTaskQueueResponse_EffectiveRateLimit]
+    task_queue_status: Final[TaskQueueStatus]
+    versions_info: Final[MessageMap[str, TaskQueueVersionInfo]]
+    def __init__(self, *, pollers: Iterable[PollerInfo | _Fields] | None = ..., stats: TaskQueueStats | _Fields | None = ..., stats_by_priority_key: Mapping[int, TaskQueueStats | _Fields] | None = ..., versioning_info: TaskQueueVersioningInfo | _Fields | None = ..., config: TaskQueueConfig | _Fields | None = ..., effective_rate_limit: _DescribeTaskQueueResponse_EffectiveRateLimit | _Fields | None = ..., task_queue_status: TaskQueueStatus | _Fields | None = ..., versions_info: Mapping[str, TaskQueueVersionInfo | _Fields] | None = ...) -> None: ...
+
+class _DescribeTaskQueueResponse_EffectiveRateLimit(_Base):
+    requests_per_second: float
+    rate_limit_source: int
+    def __init__(self, *, requests_per_second: float | None = ..., rate_limit_source: int | str | None = ...) -> None: ...
 
 class GetSystemInfoRequest(_Base):
     def __init__(self) -> None: ...
@@ -2562,6 +2748,26 @@ class UpdateScheduleRequest(_Base):
 class UpdateScheduleResponse(_Base):
     def __init__(self) -> None: ...
 
+class PatchScheduleRequest(_Base):
+    namespace: str
+    schedule_id: str
+    patch: Final[SchedulePatch]
+    identity: str
+    request_id: str
+    def __init__(self, *, namespace: str | None = ..., schedule_id: str | None = ..., patch: SchedulePatch | _Fields | None = ..., identity: str | None = ..., request_id: str | None = ...) -> None: ...
+
+class PatchScheduleResponse(_Base):
+    def __init__(self) -> None: ...
+
+class DeleteScheduleRequest(_Base):
+    namespace: str
+    schedule_id: str
+    identity: str
+    def __init__(self, *, namespace: str | None = ..., schedule_id: str | None = ..., identity: str | None = ...) -> None: ...
+
+class DeleteScheduleResponse(_Base):
+    def __init__(self) -> None: ...
+
 class UpdateWorkflowExecutionRequest(_Base):
     namespace: str
     workflow_execution: Final[WorkflowExecution]
@@ -2592,6 +2798,67 @@ class PollWorkflowExecutionUpdateResponse(_Base):
     propagated_nexus_serialization_context: Final[PropagatedSerializationContext]
     def __init__(self, *, outcome: Outcome | _Fields | None = ..., stage: int | str | None = ..., update_ref: UpdateRef | _Fields | None = ..., propagated_nexus_serialization_context: PropagatedSerializationContext | _Fields | None = ...) -> None: ...
 
+class UpdateTaskQueueConfigRequest(_Base):
+    namespace: str
+    identity: str
+    task_queue: str
+    task_queue_type: int
+    update_queue_rate_limit: Final[_UpdateTaskQueueConfigRequest_RateLimitUpdate]
+    update_fairness_key_rate_limit_default: Final[_UpdateTaskQueueConfigRequest_RateLimitUpdate]
+    set_fairness_weight_overrides: Final[ScalarMap[str, float]]
+    unset_fairness_weight_overrides: Final[RepeatedScalarFieldContainer[str]]
+    update_queue_concurrency_limit: Final[_UpdateTaskQueueConfigRequest_ConcurrencyLimitUpdate]
+    def __init__(self, *, namespace: str | None = ..., identity: str | None = ..., task_queue: str | None = ..., task_queue_type: int | str | None = ..., update_queue_rate_limit: _UpdateTaskQueueConfigRequest_RateLimitUpdate | _Fields | None = ..., update_fairness_key_rate_limit_default: _UpdateTaskQueueConfigRequest_RateLimitUpdate | _Fields | None = ..., set_fairness_weight_overrides: Mapping[str, float] | None = ..., unset_fairness_weight_overrides: Iterable[str] | None = ..., update_queue_concurrency_limit: _UpdateTaskQueueConfigRequest_ConcurrencyLimitUpdate | _Fields | None = ...) -> None: ...
+
+class _UpdateTaskQueueConfigRequest_RateLimitUpdate(_Base):
+    rate_limit: Final[RateLimit]
+    reason: str
+    def __init__(self, *, rate_limit: RateLimit | _Fields | None = ..., reason: str | None = ...) -> None: ...
+
+class _UpdateTaskQueueConfigRequest_ConcurrencyLimitUpdate(_Base):
+    concurrency_limit: Final[ConcurrencyLimit]
+    reason: str
+    def __init__(self, *, concurrency_limit: ConcurrencyLimit | _Fields | None = ..., reason: str | None = ...) -> None: ...
+
+class UpdateTaskQueueConfigResponse(_Base):
+    config: Final[TaskQueueConfig]
+    def __init__(self, *, config: TaskQueueConfig | _Fields | None = ...) -> None: ...
+
+class RunningLimit(_Base):
+    workflow_type: str
+    task_queue: str
+    count: int
+    attribute: str
+    per_key: bool
+    def __init__(self, *, workflow_type: str | None = ..., task_queue: str | None = ..., count: int | None = ..., attribute: str | None = ..., per_key: bool | None = ...) -> None: ...
+
+class SetLimitRequest(_Base):
+    limit: Final[RunningLimit]
+    removes: bool
+    namespace: str
+    def __init__(self, *, limit: RunningLimit | _Fields | None = ..., removes: bool | None = ..., namespace: str | None = ...) -> None: ...
+
+class SetLimitResponse(_Base):
+    def __init__(self) -> None: ...
+
+class CreateLimitRequest(_Base):
+    limit: Final[RunningLimit]
+    namespace: str
+    def __init__(self, *, limit: RunningLimit | _Fields | None = ..., namespace: str | None = ...) -> None: ...
+
+class CreateLimitResponse(_Base):
+    def __init__(self) -> None: ...
+
+class CreateRateRequest(_Base):
+    namespace: str
+    task_queue: str
+    tasks_per_second: float
+    per_key: bool
+    def __init__(self, *, namespace: str | None = ..., task_queue: str | None = ..., tasks_per_second: float | None = ..., per_key: bool | None = ...) -> None: ...
+
+class CreateRateResponse(_Base):
+    def __init__(self) -> None: ...
+
 class GetWorkerLimitsRequest(_Base):
     namespace: str
     def __init__(self, *, namespace: str | None = ...) -> None: ...
@@ -2603,6 +2870,98 @@ class GetWorkerLimitsResponse(_Base):
     takes_streams: bool
     pauses_steps: bool
     def __init__(self, *, history_events: int | None = ..., history_bytes: int | None = ..., payload_bytes: int | None = ..., takes_streams: bool | None = ..., pauses_steps: bool | None = ...) -> None: ...
+
+class ListLimitsRequest(_Base):
+    namespace: str
+    def __init__(self, *, namespace: str | None = ...) -> None: ...
+
+class ListLimitsResponse(_Base):
+    limits: Final[RepeatedCompositeFieldContainer[LimitUsage]]
+    def __init__(self, *, limits: Iterable[LimitUsage | _Fields] | None = ...) -> None: ...
+
+class LimitUsage(_Base):
+    limit: Final[RunningLimit]
+    running_count: int
+    waiting_count: int
+    def __init__(self, *, limit: RunningLimit | _Fields | None = ..., running_count: int | None = ..., waiting_count: int | None = ...) -> None: ...
+
+class GetWaitsRequest(_Base):
+    namespace: str
+    run_ids: Final[RepeatedScalarFieldContainer[str]]
+    def __init__(self, *, namespace: str | None = ..., run_ids: Iterable[str] | None = ...) -> None: ...
+
+class GetWaitsResponse(_Base):
+    waits: Final[RepeatedCompositeFieldContainer[RunWait]]
+    now_milliseconds: int
+    def __init__(self, *, waits: Iterable[RunWait | _Fields] | None = ..., now_milliseconds: int | None = ...) -> None: ...
+
+class RunWait(_Base):
+    run_id: str
+    workflow_id: str
+    reason: int
+    is_stuck: bool
+    summary: str
+    remedy: str
+    since_milliseconds: int
+    until_milliseconds: int
+    attempt: int
+    activity_id: str
+    task_queue: str
+    query: str
+    stuck_children: Final[RepeatedCompositeFieldContainer[StuckChild]]
+    run_uuid: str
+    def __init__(self, *, run_id: str | None = ..., workflow_id: str | None = ..., reason: int | str | None = ..., is_stuck: bool | None = ..., summary: str | None = ..., remedy: str | None = ..., since_milliseconds: int | None = ..., until_milliseconds: int | None = ..., attempt: int | None = ..., activity_id: str | None = ..., task_queue: str | None = ..., query: str | None = ..., stuck_children: Iterable[StuckChild | _Fields] | None = ..., run_uuid: str | None = ...) -> None: ...
+
+class StuckChild(_Base):
+    run_id: str
+    workflow_id: str
+    reason: int
+    summary: str
+    remedy: str
+    def __init__(self, *, run_id: str | None = ..., workflow_id: str | None = ..., reason: int | str | None = ..., summary: str | None = ..., remedy: str | None = ...) -> None: ...
+
+class GetPausedStepsRequest(_Base):
+    namespace: str
+    workflow_id: str
+    run_uuid: str
+    def __init__(self, *, namespace: str | None = ..., workflow_id: str | None = ..., run_uuid: str | None = ...) -> None: ...
+
+class GetPausedStepsResponse(_Base):
+    run_uuid: str
+    steps: Final[RepeatedCompositeFieldContainer[PausedStep]]
+    def __init__(self, *, run_uuid: str | None = ..., steps: Iterable[PausedStep | _Fields] | None = ...) -> None: ...
+
+class PausedStep(_Base):
+    activity_id: str
+    activity_type: str
+    pause_id: int
+    paused_milliseconds: int
+    attempt_count: int
+    cause: str
+    failure_message: str
+    is_outcome_unknown: bool
+    is_single_attempt: bool
+    deadline_milliseconds: int
+    def __init__(self, *, activity_id: str | None = ..., activity_type: str | None = ..., pause_id: int | None = ..., paused_milliseconds: int | None = ..., attempt_count: int | None = ..., cause: str | None = ..., failure_message: str | None = ..., is_outcome_unknown: bool | None = ..., is_single_attempt: bool | None = ..., deadline_milliseconds: int | None = ...) -> None: ...
+
+class AnswerStepRequest(_Base):
+    namespace: str
+    workflow_id: str
+    run_uuid: str
+    activity_id: str
+    pause_id: int
+    answer: str
+    result: Final[StepResult]
+    identity: str
+    def __init__(self, *, namespace: str | None = ..., workflow_id: str | None = ..., run_uuid: str | None = ..., activity_id: str | None = ..., pause_id: int | None = ..., answer: str | None = ..., result: StepResult | _Fields | None = ..., identity: str | None = ...) -> None: ...
+
+class AnswerStepResponse(_Base):
+    def __init__(self) -> None: ...
+
+class StepResult(_Base):
+    metadata: Final[ScalarMap[str, bytes]]
+    data: bytes
+    def __init__(self, *, metadata: Mapping[str, bytes] | None = ..., data: bytes | None = ...) -> None: ...
 
 LockTimeSkipping: Final[Method[LockTimeSkippingRequest, LockTimeSkippingResponse]]
 UnlockTimeSkipping: Final[Method[UnlockTimeSkippingRequest, UnlockTimeSkippingResponse]]
@@ -2623,14 +2982,27 @@ RequestCancelWorkflowExecution: Final[Method[RequestCancelWorkflowExecutionReque
 SignalWorkflowExecution: Final[Method[SignalWorkflowExecutionRequest, SignalWorkflowExecutionResponse]]
 SignalWithStartWorkflowExecution: Final[Method[SignalWithStartWorkflowExecutionRequest, SignalWithStartWorkflowExecutionResponse]]
 TerminateWorkflowExecution: Final[Method[TerminateWorkflowExecutionRequest, TerminateWorkflowExecutionResponse]]
+ListWorkflowExecutions: Final[Method[ListWorkflowExecutionsRequest, ListWorkflowExecutionsResponse]]
+CountWorkflowExecutions: Final[Method[CountWorkflowExecutionsRequest, CountWorkflowExecutionsResponse]]
 RespondQueryTaskCompleted: Final[Method[RespondQueryTaskCompletedRequest, RespondQueryTaskCompletedResponse]]
 ShutdownWorker: Final[Method[ShutdownWorkerRequest, ShutdownWorkerResponse]]
 QueryWorkflow: Final[Method[QueryWorkflowRequest, QueryWorkflowResponse]]
 DescribeWorkflowExecution: Final[Method[DescribeWorkflowExecutionRequest, DescribeWorkflowExecutionResponse]]
+DescribeTaskQueue: Final[Method[DescribeTaskQueueRequest, DescribeTaskQueueResponse]]
 GetSystemInfo: Final[Method[GetSystemInfoRequest, GetSystemInfoResponse]]
 CreateSchedule: Final[Method[CreateScheduleRequest, CreateScheduleResponse]]
 DescribeSchedule: Final[Method[DescribeScheduleRequest, DescribeScheduleResponse]]
 UpdateSchedule: Final[Method[UpdateScheduleRequest, UpdateScheduleResponse]]
+PatchSchedule: Final[Method[PatchScheduleRequest, PatchScheduleResponse]]
+DeleteSchedule: Final[Method[DeleteScheduleRequest, DeleteScheduleResponse]]
 UpdateWorkflowExecution: Final[Method[UpdateWorkflowExecutionRequest, UpdateWorkflowExecutionResponse]]
 PollWorkflowExecutionUpdate: Final[Method[PollWorkflowExecutionUpdateRequest, PollWorkflowExecutionUpdateResponse]]
+UpdateTaskQueueConfig: Final[Method[UpdateTaskQueueConfigRequest, UpdateTaskQueueConfigResponse]]
+SetLimit: Final[Method[SetLimitRequest, SetLimitResponse]]
+CreateLimit: Final[Method[CreateLimitRequest, CreateLimitResponse]]
+CreateRate: Final[Method[CreateRateRequest, CreateRateResponse]]
 GetWorkerLimits: Final[Method[GetWorkerLimitsRequest, GetWorkerLimitsResponse]]
+ListLimits: Final[Method[ListLimitsRequest, ListLimitsResponse]]
+GetWaits: Final[Method[GetWaitsRequest, GetWaitsResponse]]
+GetPausedSteps: Final[Method[GetPausedStepsRequest, GetPausedStepsResponse]]
+AnswerStep: Final[Method[AnswerStepRequest, AnswerStepResponse]]

@@ -1,0 +1,70 @@
+"""Search attributes as payloads, and as conditions of a filter. docs/reference/lists.md has the syntax of filters."""
+
+import json
+import math
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any, TypeAlias
+
+from .._errors import UsageError
+from . import schema as pb
+
+Attributes: TypeAlias = Mapping[str, str | float | bool | Sequence[str]]
+# The server and the SDK set these.
+_RESERVED = re.compile(r"Raftoral|Temporal|(BuildIds|BinaryChecksums)\Z")
+# UTF-8 has none, and the server would take different ones for the same character.
+_SURROGATE = re.compile("[\ud800-\udfff]")
+
+
+def _is_text(value: object) -> bool:
+    return isinstance(value, str) and not _SURROGATE.search(value)
+
+
+def _is_value(value: object) -> bool:
+    if isinstance(value, list | tuple):
+        return all(map(_is_text, value))
+    if isinstance(value, int):
+        return -(2**63) <= value < 2**63
+    return math.isfinite(value) if isinstance(value, float) else _is_text(value)
+
+
+def _check(attributes: Attributes) -> None:
+    if not isinstance(attributes, Mapping) or not all(name and _is_text(name) for name in attributes):
+        raise UsageError(f"the attributes are {attributes!r:.100}: give names with values, such as {{'Customer': 'ada'}}")
+    for name, value in attributes.items():
+        if not _is_value(value):
+            raise UsageError(f"the attribute {name!r} is {value!r:.100}: give a string, a 64-bit number, a bool or a list of strings")
+
+
+def pack_attributes(attributes: Attributes) -> dict[str, pb.Payload]:
+    _check(attributes)
+    if reserved := next(filter(_RESERVED.match, attributes), None):
+        raise UsageError(f"the attribute {reserved!r} has a reserved name: choose another one")
+    return {
+        name: pb.Payload(metadata={"encoding": b"json/plain"}, data=json.dumps(value, ensure_ascii=False).encode())
+        for name, value in attributes.items()
+    }
+
+
+def unpack_attributes(stored: pb.SearchAttributes) -> dict[str, Any]:
+    """Only the user's own."""
+    fields = stored.indexed_fields
+    found = {name: json.loads(fields[name].data or b"null") for name in sorted(fields) if not _RESERVED.match(name)}
+    return {name: value for name, value in found.items() if value is not None}
+
+
+def _literal(value: object) -> str:
+    return "'" + value.replace("\\", "\\\\").replace("'", "''") + "'" if isinstance(value, str) else json.dumps(value)
+
+
+def conditions(attributes: Attributes) -> list[str]:
+    """One for each name. A list matches any of its values, so an empty one matches no run."""
+    _check(attributes)
+    found = []
+    for name, value in sorted(attributes.items()):
+        quoted = "`" + name.replace("`", "``") + "`"
+        if isinstance(value, list | tuple):
+            found.append(f"{quoted} IN ({', '.join(map(_literal, value))})" if value else "WorkflowId = ''")
+        else:
+            found.append(f"{quoted} = {_literal(value)}")
+    return found

@@ -1,0 +1,61 @@
+// Search attributes as payloads, and as conditions of a filter. docs/reference/lists.md has the syntax of filters.
+
+import { inspect } from "node:util";
+import { UsageError } from "../errors";
+import type { Attributes } from "../runs";
+import type { Payload, SearchAttributes } from "./schema";
+import { put } from "./values";
+
+// The server and the SDK set these.
+const RESERVED = /^(Raftoral|Temporal|(BuildIds|BinaryChecksums)$)/;
+
+/** UTF-8 has no lone surrogates, and the server would take different ones for the same character. */
+function isText(value: unknown): boolean {
+  return typeof value === "string" && !/\p{Surrogate}/u.test(value);
+}
+
+function isValue(value: unknown): boolean {
+  return Array.isArray(value) ? [...value].every(isText) : isText(value) || Number.isFinite(value) || typeof value === "boolean";
+}
+
+function checkedEntries(attributes: Attributes): [string, unknown][] {
+  const shown = (value: unknown): string => inspect(value).slice(0, 100);
+  // A Map or a promise has no entries, and as a filter would match all runs.
+  const isRecord = Object.prototype.toString.call(attributes) === "[object Object]";
+  if (!isRecord || !Object.keys(attributes).every((name) => name && isText(name))) {
+    throw new UsageError(`the attributes are ${shown(attributes)}: give names with values, such as { Customer: "ada" }`);
+  }
+  const entries = Object.entries(attributes).sort(([one], [other]) => (one < other ? -1 : 1));
+  for (const [name, value] of entries) {
+    if (isValue(value)) continue;
+    throw new UsageError(`the attribute '${name}' is ${shown(value)}: give a string, a number, a boolean or a list of strings`);
+  }
+  return entries;
+}
+
+export function packAttributes(attributes: Attributes): Record<string, Payload> {
+  const entries = checkedEntries(attributes);
+  const reserved = entries.find(([name]) => RESERVED.test(name));
+  if (reserved) throw new UsageError(`the attribute '${reserved[0]}' has a reserved name: choose another one`);
+  return Object.fromEntries(entries.map(([name, value]) => [name, put(value)]));
+}
+
+/** Only the user's own. */
+export function unpackAttributes(stored: SearchAttributes): Attributes {
+  const own = Object.entries(stored.indexedFields).filter(([name]) => !RESERVED.test(name));
+  const found = own.map(([name, { data }]) => [name, JSON.parse(data.toString() || "null")]);
+  return Object.fromEntries(found.filter(([, value]) => value !== null));
+}
+
+function literal(value: unknown): string {
+  return typeof value === "string" ? `'${value.replace(/['\\]/g, "$&$&")}'` : String(value);
+}
+
+/** One for each name. A list matches any of its values, so an empty one matches no run. */
+export function conditions(attributes: Attributes): string[] {
+  return checkedEntries(attributes).map(([name, value]) => {
+    const quoted = `\`${name.replace(/`/g, "``")}\``;
+    if (!Array.isArray(value)) return `${quoted} = ${literal(value)}`;
+    return value.length ? `${quoted} IN (${value.map(literal).join(", ")})` : "WorkflowId = ''";
+  });
+}

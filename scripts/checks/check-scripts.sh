@@ -9,17 +9,22 @@ tools=$(dirname "$(scripts/venv.sh)")
 # What is new and not yet added counts, too.
 files() { git ls-files --cached --others --exclude-standard -- "$@" | while read -r file; do [ ! -e "$file" ] || echo "$file"; done; }
 mapfile -t shell < <(files '*.sh' .ci/run)
-mapfile -t typed < <(files '*.py' ':!Tests')
+mapfile -t typed < <(files '*.py' ':!Tests' ':!Examples/Applications/*/*')
 shellcheck "${shell[@]}"
 "$tools/ruff" check --quiet .
 "$tools/mypy" --no-error-summary "${typed[@]}"
+# Each application is a program of its own, so their modules may have the same names.
+for requirements in $(files 'Examples/Applications/*/requirements.txt'); do
+    mapfile -t typed < <(files "${requirements%/*}/*.py")
+    MYPYPATH=SDKs/Python "$tools/mypy" --no-error-summary "${typed[@]}"
+done
 scripts/page/check-page.sh
 
 # The TypeScript SDK, its examples and its tests.
 scripts/packaging/build-typescript.sh
-/usr/bin/tsc --project Examples/Functions --noEmit
+for project in Examples/Functions $(files 'Examples/Applications/*/tsconfig.json'); do /usr/bin/tsc --project "$project" --noEmit; done
 if biome=$(scripts/testing/conda-tool.sh biome biome=2.4.10); then
-    "$biome" check --error-on-warnings SDKs/TypeScript Examples/Functions Tests/TypeScript scripts/checks scripts/packaging
+    "$biome" check --error-on-warnings SDKs/TypeScript Examples/{Applications,Functions} Tests/TypeScript scripts/checks scripts/packaging
 else
     [ -z "${RAFTORAL_TESTDATA_REQUIRED:-}" ]
     echo "skipped: biome's check of the TypeScript SDK"

@@ -1,0 +1,1 @@
+"""The applications of Examples/Applications, and the frameworks and databases that applications use."""

@@ -53,6 +53,13 @@ export const errorsInDoubt = new WeakSet<CallError>();
 
 const PATHS: Record<string, string> = {
   GetWorkerLimits: "/raftoral.WorkflowService/GetWorkerLimits",
+  CreateLimit: "/raftoral.WorkflowService/CreateLimit",
+  CreateRate: "/raftoral.WorkflowService/CreateRate",
+  SetLimit: "/raftoral.WorkflowService/SetLimit",
+  ListLimits: "/raftoral.WorkflowService/ListLimits",
+  GetWaits: "/raftoral.DiagnosisService/GetWaits",
+  GetPausedSteps: "/raftoral.StepService/GetPausedSteps",
+  AnswerStep: "/raftoral.StepService/AnswerStep",
   DeleteNamespace: "/temporal.api.operatorservice.v1.OperatorService/DeleteNamespace",
   LockTimeSkipping: "/temporal.api.testservice.v1.TestService/LockTimeSkipping",
   UnlockTimeSkipping: "/temporal.api.testservice.v1.TestService/UnlockTimeSkipping",

@@ -22,7 +22,8 @@ from .calls import Calls, begin_child
 from .definitions import TypedDefinition
 from .groups import await_cancellation
 from .internals import calling_line, running_loop
-from .operations import now
+from .operations import CancelRequest, now
+from .progress import show
 from .run import ContinueAsNew, Run
 from .saga import SagaState
 from .signals import NOTHING
@@ -34,12 +35,15 @@ D = TypeVar("D")
 _MISSING: Any = object()
 
 
+def _is_repeating(run: Run) -> bool:
+    return (run.is_replaying or run.is_evicted or run.is_copy) and running_loop() is run
+
+
 class _RunLogger(logging.LoggerAdapter[logging.Logger]):
     run: Run
 
     def isEnabledFor(self, level: int) -> bool:
-        is_quiet = (self.run.is_replaying or self.run.is_evicted or self.run.is_copy) and running_loop() is self.run
-        return not is_quiet and super().isEnabledFor(level)
+        return not _is_repeating(self.run) and super().isEnabledFor(level)
 
 
 class Context(Calls):
@@ -56,6 +60,11 @@ class Context(Calls):
         logger = _RunLogger(logging.getLogger(f"raftoral.functions.{self._run.function.name}"), {"workflow_id": self.id})
         logger.run = self._run
         return logger
+
+    @property
+    def is_replaying(self) -> bool:
+        """Whether the code repeats what it has done before. Use it only to silence logs and metrics, and never to choose a step."""
+        return _is_repeating(self._run)
 
     async def sleep(self, span: Duration) -> None:
         """Sleeps durably for a number of seconds or a `timedelta`. No worker is needed while it sleeps."""
@@ -122,6 +131,13 @@ class Context(Calls):
             "signal_external_workflow_execution", execution={"workflow_id": id}, signal_name=name, input=packed, control=signal.id
         )
         await signal
+
+    async def cancel(self, id: str) -> None:
+        """Asks the run with this id to cancel, and does not wait for its end. Raises `StepFailed` if there is no such run."""
+        self._run.check_access()
+        if not isinstance(id, str) or id in ("", self.id):
+            self._run.refuse(f"ctx.cancel needs the id of another run, and has got {id!r}: to end this one, return or raise Failed")
+        await CancelRequest(self._run, id)
 
     def on_query(self, name: str, handler: Callable[..., object]) -> None:
         """Registers a handler for `Handle.query`. It must not change state, and still responds after the run has ended."""
@@ -192,6 +208,11 @@ class Context(Calls):
                 del run.attributes[name]
         if fields and not run.is_replaying:
             run.notes.append(command("upsert_workflow_search_attributes", search_attributes={"indexed_fields": fields}))
+
+    def set_progress(self, progress: object) -> None:
+        """Shows up to 2 KiB of JSON to lists and handles, without a worker. No codec encodes it. None removes it."""
+        self._run.check_access()
+        show(self._run, progress)
 
     @property
     def should_continue_as_new(self) -> bool:

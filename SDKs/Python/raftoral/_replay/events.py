@@ -8,10 +8,11 @@ from .._errors import Mismatch, RunFailed, StepFailed
 from .._wire import schema as pb
 from .._wire.failures import ending, error_of
 from .._wire.names import STREAM_SIGNAL
+from . import progress
 from .context import Context
 from .formats import rules_of
 from .ids import well_formed
-from .operations import Child, Step
+from .operations import CancelRequest, Child, Step
 from .order import Order
 from .run import Run
 from .signals import Signal
@@ -67,6 +68,8 @@ def _inherit(run: Run, attributes: pb.SearchAttributes) -> None:
 @_on("workflow_execution_started")
 def _started(run: Run, event: pb.WorkflowExecutionStartedEventAttributes, _: int) -> None:
     run.start(event, Context)
+    if event.HasField("memo"):
+        progress.inherit(run, event.memo)
     if event.HasField("search_attributes"):
         _inherit(run, event.search_attributes)
 
@@ -148,8 +151,24 @@ def _step_withdrawn(run: Run, event: pb.ActivityTaskCancelRequestedEventAttribut
 
 
 @_on("request_cancel_external_workflow_execution_initiated")
-def _child_withdrawn(run: Run, event: pb.RequestCancelExternalWorkflowExecutionInitiatedEventAttributes, event_id: int) -> None:
-    _withdrawn(run, run.open.get(event.control), event_id)
+def _cancel_begun(run: Run, event: pb.RequestCancelExternalWorkflowExecutionInitiatedEventAttributes, event_id: int) -> None:
+    if event.control.startswith(CancelRequest.PREFIX):
+        _match(run, event.control, event_id)
+    else:
+        _withdrawn(run, run.open.get(event.control), event_id)
+
+
+@_on("external_workflow_execution_cancel_requested")
+def _cancel_sent(run: Run, event: pb.ExternalWorkflowExecutionCancelRequestedEventAttributes, _: int) -> None:
+    if request := run.recorded.pop(event.initiated_event_id, None):
+        request.end()
+
+
+@_on("request_cancel_external_workflow_execution_failed")
+def _cancel_failed(run: Run, event: pb.RequestCancelExternalWorkflowExecutionFailedEventAttributes, _: int) -> None:
+    if request := run.recorded.pop(event.initiated_event_id, None):
+        message = f"'{event.workflow_execution.workflow_id}' has not got the request to cancel: {_refusal(event)}"
+        request.end(error=error_of(StepFailed, request.id, ending("NotDelivered", message)))
 
 
 @_on("timer_started")

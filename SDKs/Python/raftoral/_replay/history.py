@@ -175,6 +175,8 @@ class _Audit:
             self.surplus_count = len(run.unsent) + run.is_over() - self.held_counts.get(self.completed_id, 0)
         elif kind == _STARTED:
             self.check_surplus()
+        elif kind == pb.EVENT_TYPE_REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION_INITIATED:
+            self.surplus_count -= event.event_id in run.recorded
         elif kind in _OPERATIONS:
             self.surplus_count -= 1
             if isinstance(timer := run.recorded[event.event_id], Timer):

@@ -187,6 +187,16 @@ class Child(Operation):
         )
 
 
+class CancelRequest(Operation):
+    """Its id names the other run, so changed code cannot take it for a request to a third."""
+
+    PREFIX = "cancel "
+
+    def __init__(self, run: RunState, workflow_id: str) -> None:
+        super().__init__(run, well_formed(run.next_id(self.PREFIX + workflow_id)))
+        self.command = command("request_cancel_external_workflow_execution", workflow_id=workflow_id, control=self.id)
+
+
 class Timer(Operation):
     """It stands in for an `asyncio.TimerHandle`, and is cancelled at once."""
 

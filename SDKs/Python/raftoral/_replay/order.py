@@ -9,7 +9,7 @@ import hashlib
 from .._errors import Mismatch
 from .._wire import schema as pb
 from .._wire.codec import ARGUMENTS_KEY
-from .operations import Activity, Child, Step, Timer
+from .operations import Activity, CancelRequest, Child, Step, Timer
 from .state import Operation, RunState
 
 # The id without its number, and a digest.
@@ -98,7 +98,7 @@ class Order:
         """The repetition may come many workflow tasks after the replay."""
         if self.lost:
             for operation in run.unsent.values():
-                if not isinstance(operation, Timer):
+                if not isinstance(operation, Timer | CancelRequest):
                     self.check(_call(operation, _asked(operation)), operation.id)
                     self.count(operation)
             if not run.allows_new_arguments:

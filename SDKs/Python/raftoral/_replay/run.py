@@ -216,7 +216,9 @@ class Run(RunState):
             self.host.check_payload(carried, "the list of unread signals")
             values.put(carried.SerializeToString(), header.fields[SIGNALS_HEADER])
         attributes = {"indexed_fields": self.attributes} if self.attributes else None
-        return command("continue_as_new_workflow_execution", input=arguments, header=header, search_attributes=attributes)
+        return command(
+            "continue_as_new_workflow_execution", input=arguments, header=header, search_attributes=attributes, memo=self.memo
+        )
 
     def evict(self) -> None:
         self.is_eviction_due = bool(self.hold_count)

@@ -58,6 +58,8 @@ class RunState(RunLoop):
     queue: str
     rules = FORMAT_1
     header: pb.Header | None = None
+    # The progress, which the next run inherits.
+    memo: pb.Memo | None = None
     is_replaying = False
     allows_new_arguments = False
     # The server's advice to continue as new: in the last workflow task that has started, and as the code sees it.

@@ -10,8 +10,9 @@ import { put, sizeOf } from "../wire/values";
 import type { Startable } from "./host";
 import { digest, uuid5 } from "./ids";
 import { type Branch, Operation } from "./operation";
-import { Activity, Child, checkOptions, checkStep, Step, Wait } from "./operations";
+import { Activity, CancelRequest, Child, checkOptions, checkStep, Step, Wait } from "./operations";
 import { checkTakesContext, innermost, ownerOf } from "./ownership";
+import { showProgress } from "./progress";
 import type { Run } from "./run";
 import { callerOf } from "./runtime";
 import { type BoundUndo, boundStep, Saga, sagaFor } from "./saga";
@@ -23,7 +24,7 @@ import { attached } from "./variables";
 
 type Options = StepOptions & { schema?: Schema<unknown> };
 
-type Call = Exclude<keyof Context, "id" | "logger" | "shouldContinueAsNew">;
+type Call = Exclude<keyof RunContext, "id" | "logger" | "isReplaying" | "shouldContinueAsNew">;
 
 /** Whether each call returns a promise. */
 const WAITS: Record<Call, boolean> = {
@@ -35,6 +36,7 @@ const WAITS: Record<Call, boolean> = {
   until: true,
   receive: true,
   send: true,
+  cancel: true,
   race: true,
   saga: true,
   cleanUp: true,
@@ -49,6 +51,7 @@ const WAITS: Record<Call, boolean> = {
   patched: false,
   deprecatePatch: false,
   setAttributes: false,
+  setProgress: false,
   continueAsNew: false,
 };
 
@@ -110,6 +113,10 @@ export class RunContext implements Context {
 
   get logger(): Logger {
     return this.#run.logger;
+  }
+
+  get isReplaying(): boolean {
+    return this.#run.isRepeating();
   }
 
   get shouldContinueAsNew(): boolean {
@@ -209,6 +216,12 @@ export class RunContext implements Context {
     return sending.promise;
   }
 
+  cancel(id: string): Promise<void> {
+    if (typeof id !== "string" || !id || id === this.id)
+      this.#run.refuse(`ctx.cancel needs the id of another run, and has got '${id}': to end this one, return or throw Failed`);
+    return new CancelRequest(this.#run, id).promise;
+  }
+
   race(racers: readonly Racer[]): Promise<never> {
     return race(this.#run, racers, this.#contextOf) as Promise<never>;
   }
@@ -286,6 +299,10 @@ export class RunContext implements Context {
       commandType: CommandType.UPSERT_WORKFLOW_SEARCH_ATTRIBUTES,
       upsertWorkflowSearchAttributesCommandAttributes: { searchAttributes: { indexedFields: Object.fromEntries(entries) } },
     });
+  }
+
+  setProgress(progress: unknown): void {
+    showProgress(this.#run, progress);
   }
 
   waitForUpdates(): Promise<void> {

@@ -7,7 +7,8 @@ import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { RunContext } from "./context";
 import type { Operation } from "./operation";
-import { type Activity, type Child, type Step, ticketOf, type Wait } from "./operations";
+import { type Activity, CancelRequest, type Child, type Step, ticketOf, type Wait } from "./operations";
+import { inheritProgress } from "./progress";
 import type { Run } from "./run";
 import { WAKE_SIGNAL } from "./signals";
 import { mismatch } from "./verdict";
@@ -90,6 +91,7 @@ const HANDLERS: Handlers = {
     for (const [name, payload] of Object.entries(event.searchAttributes.indexedFields)) {
       if (!SERVER_ATTRIBUTES.test(name)) run.attributes[name] = payload;
     }
+    inheritProgress(run, event.memo);
     run.start(event, new RunContext(run));
   },
   workflowTaskStarted(run, event) {
@@ -152,7 +154,18 @@ const HANDLERS: Handlers = {
       event,
       ending("NotStarted", `${words(api.StartChildWorkflowExecutionFailedCause[event.cause])}: ${REUSE_REMEDY}`),
     ),
-  requestCancelExternalWorkflowExecutionInitiated: (run, event, id) => withdrawn(run, run.open.get(event.control), id),
+
+  requestCancelExternalWorkflowExecutionInitiated(run, { control }, id) {
+    if (control.startsWith(CancelRequest.PREFIX)) match(run, control, id);
+    else withdrawn(run, run.open.get(control), id);
+  },
+  externalWorkflowExecutionCancelRequested: (run, event) => ended(run, event.initiatedEventId)?.end(),
+  requestCancelExternalWorkflowExecutionFailed(run, event) {
+    const request = ended(run, event.initiatedEventId);
+    const reason = words(api.CancelExternalWorkflowExecutionFailedCause[event.cause]);
+    const failure = ending("NotDelivered", `'${event.workflowExecution.workflowId}' has not got the request to cancel: ${reason}`);
+    request?.end(undefined, errorOf(StepFailed, request.id, failure));
+  },
 
   workflowExecutionUpdateAdmitted: (run, event, id) => run.ownUpdates().admit(event.request, id),
   workflowExecutionUpdateAccepted: (run, event) => run.ownUpdates().begin(event.protocolInstanceId, event.acceptedRequest),

@@ -172,6 +172,19 @@ export class Child extends Operation {
   }
 }
 
+/** Its id names the other run, so changed code cannot take it for a request to a third. */
+export class CancelRequest extends Operation {
+  static readonly PREFIX = "cancel ";
+
+  constructor(run: RunState, workflowId: string) {
+    const control = storable(run.nextId(CancelRequest.PREFIX + workflowId));
+    super(run, control, {
+      commandType: CommandType.REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION,
+      requestCancelExternalWorkflowExecutionCommandAttributes: { workflowId, control },
+    });
+  }
+}
+
 /** A sleep, or a wait for a signal or a condition. With a `span` it has a timer. */
 export class Wait extends Operation {
   declare readonly run: RunState;

@@ -184,6 +184,7 @@ export class Run extends RunState {
       continueAsNewWorkflowExecutionCommandAttributes: {
         input,
         header,
+        memo: this.memo,
         searchAttributes: { indexedFields: this.attributes },
       },
     };

@@ -28,6 +28,8 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   name = "";
   queue = "";
   header?: api.Header;
+  /** The progress, which the next run inherits. */
+  memo?: api.Memo;
   /** The history format and the strictness with which the run began. */
   rules = FORMAT_1;
   /** From format 2 on. */
@@ -71,9 +73,14 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
     return { debug: this.writer("debug"), info: this.writer("info"), warn: this.writer("warn"), error: this.writer("error") };
   }
 
+  /** Whether the calling code repeats what it has done before. The body of a step does not. */
+  isRepeating(): boolean {
+    return isIsolated() && (this.isReplaying || this.isCopy);
+  }
+
   private writer(level: keyof Logger): Logger["info"] {
     return (...parts) => {
-      if (!isIsolated() || !(this.isReplaying || this.isCopy)) this.log(level, ...parts);
+      if (!this.isRepeating()) this.log(level, ...parts);
     };
   }
 

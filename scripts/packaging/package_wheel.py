@@ -32,6 +32,10 @@ def record(path: str, data: bytes) -> str:
     return f"{path},sha256={base64.urlsafe_b64encode(hashlib.sha256(data).digest()).decode().rstrip('=')},{len(data)}\n"
 
 
+def extra_fields(extra: str, requirements: list[str]) -> str:
+    return f"Provides-Extra: {extra}\n" + "".join(f'Requires-Dist: {name}; extra == "{extra}"\n' for name in requirements)
+
+
 def build_wheel(program: Program, folder: Path) -> Path:
     """The program and the SDK. The program also serves Pythons that are too old for the SDK."""
     data = {f"data/{path}": text.encode() for path, text in program.completions("site-functions").items()}
@@ -51,6 +55,7 @@ def write_wheel(program: Program, folder: Path, system: str, program_files: dict
     metadata = (
         f"Metadata-Version: 2.1\nName: raftoral\nVersion: {version}\nSummary: {SUMMARY.capitalize()}\nLicense: Apache-2.0\n"
         + "".join(f'Requires-Dist: {name}; python_version >= "{oldest}"\n' for name in project["dependencies"])
+        + "".join(extra_fields(*extra) for extra in project["optional-dependencies"].items())
         + f"Requires-Python: >={'3.9' if program_files else oldest}\nDescription-Content-Type: text/markdown\n\n"
         + (DESCRIPTION + USAGE if program_files else project["description"])
     )

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from .._errors import log
+from . import databases
 
 # The wait before a thread that the system has refused is started again.
 _RETRY_SECONDS = 5
@@ -20,10 +21,11 @@ class Threads:
         if count_max < 1:
             raise ValueError("`threads` must be greater than 0")
         self.room, self.loop = asyncio.Semaphore(count_max), asyncio.get_running_loop()
-        self.jobs: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
+        self.jobs: queue.SimpleQueue[Callable[[], bool] | None] = queue.SimpleQueue()
         self.count = self.busy_count = 0
         self.starts: queue.SimpleQueue[bool] = queue.SimpleQueue()
         self.is_closed = False
+        self.queries = databases.AsyncQueries()
 
     async def run(self, body: Callable[[], Any]) -> Any:
         """A thread cannot be aborted, so a cancellation waits for a body that has begun, whose outcome then counts."""
@@ -32,18 +34,21 @@ class Threads:
         # Either the thread gets it, or a cancellation.
         claim = threading.Lock()
 
-        def job() -> None:
+        def job() -> bool:
+            """Returns whether the thread keeps a connection to a database."""
             if not claim.acquire(blocking=False):
-                return
+                return databases.close_old()
             try:
                 outcome[0] = context.run(body)
             except SystemExit as error:
                 outcome[1] = RuntimeError(f"the step has called exit({error.code!r})").with_traceback(error.__traceback__)
             except BaseException as error:  # noqa: BLE001
                 outcome[1] = error
+            has_connection = databases.close_old()
             # The loop may have been closed.
             with contextlib.suppress(RuntimeError):
                 self.loop.call_soon_threadsafe(ended.set)
+            return has_connection
 
         async with self.room:
             if not self.count:
@@ -76,8 +81,18 @@ class Threads:
                 self.starts.put(True)
 
     def work(self) -> None:
-        while job := self.jobs.get():
-            job()
+        has_connection = False
+        while True:
+            try:
+                job = self.jobs.get(timeout=databases.IDLE_SECONDS if has_connection else None)
+            except queue.Empty:
+                databases.close_all()
+                job = self.jobs.get()
+            if not job:
+                return databases.close_all()
+            if has_connection:
+                databases.close_old()
+            has_connection = job()
 
     def close(self) -> None:
         self.is_closed = True

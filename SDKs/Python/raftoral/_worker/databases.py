@@ -1,0 +1,107 @@
+"""Closes the database connections of Django around steps, as Django does around requests."""
+
+import asyncio
+import concurrent.futures
+import contextlib
+import importlib
+import sys
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+from .._errors import log
+
+# A thread without work closes the connections that `CONN_MAX_AGE` has kept after this time.
+IDLE_SECONDS = 1
+
+
+def _connections() -> Any:
+    """None unless Django is in use. Its handler caches `settings` before it creates the first connection."""
+    handler = getattr(sys.modules.get("django.db"), "connections", None)
+    return handler if handler is not None and "settings" in vars(handler) else None
+
+
+def _visit(action: Callable[[Any], object]) -> bool:
+    """Returns whether this thread still has a connection. It never raises, because a step that has acted must keep its result."""
+    if (handler := _connections()) is None:
+        return False
+    is_open = False
+    for alias in handler:
+        try:
+            connection = getattr(handler._connections, alias, None)
+            # Django's live server shares a connection with the test that owns it.
+            if connection is None or connection.connection is None or connection.allow_thread_sharing:
+                continue
+            connection.queries_log.clear()
+            action(connection)
+            is_open |= connection.connection is not None
+        except Exception:  # noqa: BLE001
+            log.warning("cannot close the connection to the database '%s', so the next step gets a new one", alias, exc_info=True)
+            with contextlib.suppress(AttributeError):
+                del handler[alias]
+    return is_open
+
+
+def _close(connection: Any) -> None:
+    connection.close()
+    if connection.in_atomic_block:
+        # Django would refuse all later queries of this thread.
+        del _connections()[connection.alias]
+        log.error("a step has left a transaction of '%s' open, which is rolled back: end it within the step", connection.alias)
+
+
+def close_old() -> bool:
+    return _visit(lambda one: _close(one) if one.in_atomic_block else one.close_if_unusable_or_obsolete())
+
+
+def close_all() -> None:
+    _visit(_close)
+
+
+def _close_broken() -> None:
+    _visit(lambda one: one.is_usable() or _close(one))
+
+
+class AsyncQueries:
+    """The thread for the async ORM. With one for each attempt, a worker could open as many connections as it has slots."""
+
+    def __init__(self) -> None:
+        self.thread = concurrent.futures.ThreadPoolExecutor(1, "raftoral-django")
+        # The running attempts that have used the thread. One may have an open cursor, so only the last closes the connection.
+        self.users: set[object] = set()
+
+    def around(self, call: Callable[[], Awaitable[Any]]) -> Awaitable[Any]:
+        return _AttemptExecutor(self).run(call) if "django.db" in sys.modules else call()
+
+
+class _AttemptExecutor(concurrent.futures.Executor):
+    """Gets the calls that one attempt makes through `sync_to_async`."""
+
+    def __init__(self, shared: AsyncQueries) -> None:
+        self.shared, self.has_ended = shared, False
+        self.calls: set[concurrent.futures.Future[Any]] = set()
+
+    def submit(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> concurrent.futures.Future[Any]:
+        if self not in self.shared.users:
+            self.shared.thread.submit(_close_broken)
+            if not self.has_ended:
+                self.shared.users.add(self)
+        self.calls.add(future := self.shared.thread.submit(fn, *args, **kwargs))
+        future.add_done_callback(self.calls.discard)
+        return future
+
+    async def run(self, call: Callable[[], Awaitable[Any]]) -> Any:
+        # `ThreadSensitiveContext(executor=...)` does the same, but Django also runs with versions of asgiref that lack it.
+        bridge = importlib.import_module("asgiref.sync")
+        bridge.SyncToAsync.thread_sensitive_context.set(context := bridge.ThreadSensitiveContext())
+        bridge.SyncToAsync.context_to_thread_executor[context] = self
+        try:
+            return await call()
+        except asyncio.CancelledError:
+            # A query that has begun may still commit, and a compensation must not overtake it.
+            await asyncio.gather(*map(asyncio.wrap_future, self.calls.copy()), return_exceptions=True)
+            raise
+        finally:
+            self.has_ended = True
+            if self.shared.users == {self}:
+                self.shared.thread.submit(close_all)
+            self.shared.users.discard(self)

@@ -13,6 +13,7 @@ from .._wire.messages import Duration, seconds
 from .client import Client
 from .functions import Target
 from .handle import Handle, Status
+from .loops import LoopThread, start_loop
 from .starts import pack_input, start
 from .streams import Chunk
 
@@ -29,13 +30,19 @@ class Startable(Target, Protocol[P, R_co]):
     async def start(self, /, *args: P.args, **kwargs: P.kwargs) -> Handle[R_co]: ...
 
 
+class Caller(Protocol):
+    """A connection, and a way to call it from another thread."""
+
+    @property
+    def client(self) -> Client: ...
+    def run(self, work: Awaitable[T], timeout: float | None = None) -> T: ...
+
+
 class _Thread:
     """The event loop and the connection of one process."""
 
-    def __init__(self, connect: Connector) -> None:
-        self.loop, self.stack = asyncio.new_event_loop(), contextlib.AsyncExitStack()
-        self.thread = threading.Thread(target=self.loop.run_forever, name="raftoral", daemon=True)
-        self.thread.start()
+    def __init__(self, connect: Connector, loop: LoopThread) -> None:
+        self.loop, self.stack = loop, contextlib.AsyncExitStack()
         try:
             self.client = self.run(self.enter(connect))
         except BaseException:
@@ -43,11 +50,7 @@ class _Thread:
             raise
 
     def run(self, work: Awaitable[T], timeout: float | None = None) -> T:
-        future = asyncio.run_coroutine_threadsafe(asyncio.wait_for(work, timeout), self.loop)
-        try:
-            return future.result()
-        finally:
-            future.cancel()
+        return self.loop.run(asyncio.wait_for(work, timeout))
 
     async def enter(self, connect: Connector) -> Client:
         return await self.stack.enter_async_context(connect())
@@ -64,8 +67,6 @@ class _Thread:
         try:
             self.run(self.disconnect())
         finally:
-            self.loop.call_soon_threadsafe(self.loop.stop)
-            self.thread.join()
             self.loop.close()
 
 
@@ -74,17 +75,22 @@ class BlockingClient:
 
     def __init__(self, connect: Connector) -> None:
         self._connect = connect
+        self._start_loop: Callable[[], LoopThread] = start_loop
+        # A client in a module outlives the tests that use it, so each call looks for the current one.
+        self._find_test: Callable[[], Caller | None] = lambda: None
         # By process id. A child keeps those of its parent, because closing them would disturb the parent's sockets.
         self._threads: dict[int, _Thread] = {}
         self._locks: dict[int, threading.Lock] = {}
 
     @property
-    def _thread(self) -> _Thread:
+    def _thread(self) -> Caller:
         if isinstance(loop := running_loop(), RunLoop):
             loop.refuse(IO_REMEDY)
+        if test := self._find_test():
+            return test
         with self._locks.setdefault(os.getpid(), threading.Lock()):
             if os.getpid() not in self._threads:
-                self._threads[os.getpid()] = _Thread(self._connect)
+                self._threads[os.getpid()] = _Thread(self._connect, self._start_loop())
             return self._threads[os.getpid()]
 
     def start(self, function: Startable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> "BlockingHandle[R]":

@@ -39,7 +39,8 @@ export class Clients {
     this.update(this.open.filter((other) => other !== client));
   }
 
-  private update(open: Client[]): void {
+  /** Also call it when an open client begins to serve. */
+  update(open = this.open): void {
     this.open = open;
     this.workerCount = open.filter((client) => client.worker).length;
   }

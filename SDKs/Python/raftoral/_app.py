@@ -12,13 +12,16 @@ from typing import Any, Concatenate, Generic, Literal, ParamSpec, Protocol, Type
 
 from ._client.blocking import BlockingClient
 from ._client.client import Client
-from ._client.functions import StartOptions, rules_of
+from ._client.functions import KeyFunction, StartOptions, check_key, rules_of
 from ._client.handle import Handle
+from ._client.limits import Limits
 from ._client.starts import pack_input, start
 from ._errors import UsageError
 from ._replay.context import Context
 from ._replay.options import check_choice
 from ._wire import values
+from ._wire.attributes import pack_attributes
+from ._wire.flow_keys import key_attribute, key_text
 from ._wire.messages import Duration, duration, seconds
 from ._wire.rules import Rules
 from ._wire.settings import ConnectOptions, Settings, check_names
@@ -43,6 +46,7 @@ class Function(Generic[P, R_co]):
 
     _is_remote = False
     _remote_hint: Any = Any
+    _key: KeyFunction | None = None
 
     def __init__(self, app: "App", name: str, body: Callable[..., Any], queue: str) -> None:
         self.name, self._app, self._body, self._queue = name, app, body, queue
@@ -76,13 +80,20 @@ class Function(Generic[P, R_co]):
 
         Raises `UsageError` if the id belongs to a run of another function.
         """
-        return await start(self._app._connected(), self, pack_input(self, args, kwargs))
+        return await start(self._app._connected(), self, pack_input(self, args, kwargs), self._key_of(args, kwargs))
 
     def handle(self, id: str) -> Handle[R_co]:
         """Returns a handle for the run with this id, which any process may have started. Does not check that it exists."""
         return Handle(self, id)
 
-    def _start_fields(self) -> dict[str, Any]:
+    def _key_of(self, args: Sequence[object], kwargs: dict[str, Any]) -> str | None:
+        if self._key is None:
+            return None
+        bound = self._parameters.signature.bind(*args, **kwargs)
+        bound.apply_defaults()
+        return key_text(self._key(*bound.args, **bound.kwargs), self.name)
+
+    def _start_fields(self, key: str | None = None) -> dict[str, Any]:
         """What a start, a child and a schedule have in common."""
         options = self._options
         fields: dict[str, Any] = {"workflow_type": {"name": self.name}, "task_queue": {"name": self._queue}}
@@ -90,6 +101,8 @@ class Function(Generic[P, R_co]):
             fields["workflow_execution_timeout"] = duration(options["timeout"])
         if "priority" in options or "fairness_key" in options:
             fields["priority"] = {"priority_key": options.get("priority"), "fairness_key": options.get("fairness_key")}
+        if key is not None or "attributes" in options:
+            fields["search_attributes"] = {"indexed_fields": pack_attributes(options.get("attributes", {})) | key_attribute(key)}
         return fields
 
 
@@ -128,16 +141,28 @@ class App:
         self._is_strict = strict
         self._functions: dict[str, Function[..., Any]] = {}
         self._schedules: dict[str, str | timedelta] = {}
+        self._step_queues: list[str] = []
+        self._limits = Limits(queue)
         self._clients: list[Client] = []
 
     @overload
     def function(self, body: Body[P, R], /) -> Function[P, R]: ...
     @overload
-    def function(self, /, *, name: str | None = None, schedule: str | timedelta | None = None) -> _Decorator: ...
-    def function(self, body: Any = None, /, *, name: str | None = None, schedule: str | timedelta | None = None) -> Any:
-        """Makes an `async def` durable. `schedule` is a cron expression or an interval, for a function without arguments."""
+    def function(
+        self, /, *, name: str | None = None, schedule: str | timedelta | None = None, key: KeyFunction | None = None,
+        limit: int | None = None, limit_per_key: int | None = None,
+    ) -> _Decorator: ...  # fmt: skip
+    def function(
+        self, body: Any = None, /, *, name: str | None = None, schedule: str | timedelta | None = None,
+        key: KeyFunction | None = None, limit: int | None = None, limit_per_key: int | None = None,
+    ) -> Any:  # fmt: skip
+        """Makes an `async def` durable. `schedule` is a cron expression or an interval, for a function without arguments.
+
+        At most `limit` runs execute at a time across all workers, and `limit_per_key` for each key. The others wait in the cluster.
+        `key` gets the arguments of a start: `@app.function(key=lambda job: job.tenant, limit=50, limit_per_key=2)`.
+        """
         if body is None:
-            return functools.partial(self.function, name=name, schedule=schedule)
+            return functools.partial(self.function, name=name, schedule=schedule, key=key, limit=limit, limit_per_key=limit_per_key)
         name = name or body.__name__
         kinds = {one.kind for one in signature(body).parameters.values()}
         if (
@@ -148,22 +173,59 @@ class App:
             raise UsageError(f"write `async def {body.__name__}(ctx, ...)`, without keyword-only parameters")
         if name in self._functions:
             raise UsageError(f"the app '{self.queue}' has two functions '{name}': give one of them name=")
-        function = self._functions[name] = Function(self, name, body, self.queue)
+        function: Function[..., Any] = Function(self, name, body, self.queue)
+        if key is not None:
+            check_key(function, key)
+        elif limit_per_key is not None:
+            raise UsageError(f"{name} has limit_per_key, so it needs a key, such as key=lambda job: job.tenant")
+        function._key = key
         if schedule is not None:
             function._parameters.signature.bind()
+        if limit or limit_per_key:
+            self._check_unserved(f"the limit of {name}")
+        self._limits.add(name, "", limit=limit, limit_per_key=limit_per_key)
+        self._functions[name] = function
+        if schedule is not None:
             self._schedules[name] = schedule
         return function
 
     @overload
-    def remote(self, name: str, *, queue: str, type: type[R]) -> Function[..., R]: ...
+    def remote(self, name: str, *, queue: str, type: type[R], key: KeyFunction | None = None) -> Function[..., R]: ...
     @overload
-    def remote(self, name: str, *, queue: str, type: Any = Any) -> Function[..., Any]: ...
-    def remote(self, name: str, *, queue: str, type: Any = Any) -> Function[..., Any]:
-        """Declares a function or a Temporal workflow that another app runs. `type` is its result type."""
+    def remote(self, name: str, *, queue: str, type: Any = Any, key: KeyFunction | None = None) -> Function[..., Any]: ...
+    def remote(self, name: str, *, queue: str, type: Any = Any, key: KeyFunction | None = None) -> Function[..., Any]:
+        """Declares a function or a Temporal workflow that another app runs. `type` is its result type, and `key` its key."""
         function: Function[..., Any] = Function(self, name, lambda _, *arguments: None, queue)
         function._is_remote = True
         function._remote_hint = type
+        if key is not None:
+            check_key(function, key)
+        function._key = key
         return function
+
+    def step_queue(
+        self, name: str, *, limit: int | None = None, limit_per_key: int | None = None, rate: float | None = None,
+        rate_per_key: float | None = None,
+    ) -> str:  # fmt: skip
+        """Declares a queue that the app's workers serve, and returns its name for `ctx.options(queue=...)`.
+
+        Across all workers, at most `limit` attempts run at a time, and `rate` begin per second. The options for each key count
+        by the key of a step's run: `model = app.step_queue("model", limit=20, rate_per_key=0.5)`.
+        """
+        if not name or not isinstance(name, str) or name in (self.queue, *self._step_queues):
+            raise UsageError(f"a step queue of the app '{self.queue}' has the name {name!r}: give it a name of its own")
+        self._check_unserved(f"the step queue '{name}'")
+        self._limits.add("", name, limit=limit, limit_per_key=limit_per_key, rate=rate, rate_per_key=rate_per_key)
+        self._step_queues.append(name)
+        return name
+
+    async def apply_limits(self) -> None:
+        """Overwrites the cluster's limits and rates with the declared ones, and removes none. Needs the role `operator`."""
+        await self._limits.apply(self._connected())
+
+    def _check_unserved(self, what: str) -> None:
+        if any(client.worker for client in self._clients):
+            raise UsageError(f"{what} is declared while the app '{self.queue}' serves: import its module before serving")
 
     @contextlib.asynccontextmanager
     async def connect(self, address: Address = None, **options: Unpack[ConnectOptions]) -> AsyncIterator[None]:

@@ -2,6 +2,7 @@ import { Client } from "./client/client";
 import { Clients } from "./client/clients";
 import { type Body, Definition } from "./client/definition";
 import { disposable } from "./client/disposable";
+import { Limits } from "./client/limits";
 import { UsageError } from "./errors";
 import type { ConnectOptions, Duration, Schema, ServeOptions, StepOptions } from "./options";
 import { isIsolated } from "./replay/isolation";
@@ -12,6 +13,14 @@ import type { Connection, Context, DurableFunction, Signal, Stored } from "./typ
 import { milliseconds } from "./wire/durations";
 import { CONNECT_OPTIONS, checkNames, Settings } from "./wire/settings";
 import { SERVE_OPTIONS, Worker } from "./worker/worker";
+
+interface FlowOptions<A extends unknown[]> {
+  /** Gets the arguments of a start, before any schema, and returns what limits count by: `(job) => job.tenant`. */
+  key?: (...args: A) => string | number | bigint;
+  /** How many runs execute at a time, across all workers. The others wait in the cluster. */
+  limit?: number;
+  limitPerKey?: number;
+}
 
 /** Gives a signal a type, or a schema that checks its value. */
 export function signal<T = void>(name: string): Signal<Stored<T>, T>;
@@ -34,6 +43,12 @@ export class App {
   readonly definitions = new Map<string, Definition>();
   /** @internal */
   readonly clients: Clients;
+  /** @internal */
+  readonly limits: Limits;
+  /** @internal */
+  readonly stepQueues: string[] = [];
+  /** @internal */
+  private readonly workers = new Set<Worker>();
 
   /**
    * `build` pins each run to the build that began it. After `lease`, another worker takes over from one that has died.
@@ -54,6 +69,7 @@ export class App {
     checkChoice(options.onMaxAttempts);
     this.onMaxAttempts = options.onMaxAttempts ?? (this.isStrict ? "pause" : undefined);
     this.clients = new Clients(queue, this.isStrict);
+    this.limits = new Limits(queue);
     this.build = options.build;
     this.lease = milliseconds(options.lease ?? "10s");
     if (!queue || this.lease < 1_000 || this.lease > 120_000) {
@@ -69,24 +85,66 @@ export class App {
   function<T, Input, R>(
     name: string,
     body: (ctx: Context, input: T) => Promise<R>,
-    options: { schema: Schema<T, Input> },
+    options: { schema: Schema<T, Input> } & FlowOptions<[input: Input]>,
   ): DurableFunction<[input: Input], Stored<R>>;
   function<R>(
     name: string,
     body: (ctx: Context) => Promise<R>,
-    options: { schedule: string | number },
+    options: { schedule: string | number } & FlowOptions<[]>,
   ): DurableFunction<[], Stored<R>>;
-  function(name: string, body: Body, options: Definition["declared"] = {}): unknown {
-    checkNames(options, ["schema", "schedule"]);
+  function<A extends unknown[], R>(
+    name: string,
+    body: ((ctx: Context, ...args: A) => Promise<R>) & Carried<A>,
+    options: FlowOptions<A extends unknown[] ? [...A] : never>,
+  ): DurableFunction<{ [K in keyof A]: Stored<A[K]> }, Stored<R>>;
+  function(name: string, body: Body, options: Definition["declared"] & FlowOptions<never> = {}): unknown {
+    checkNames(options, ["schema", "schedule", "key", "limit", "limitPerKey"]);
     if (!name || typeof body !== "function") throw new UsageError('write app.function("name", async (ctx, input) => …)');
     if (this.definitions.has(name)) throw new UsageError(`the app '${this.queue}' has two functions '${name}': rename one`);
+    const { key, limit, limitPerKey } = options;
+    if ((key ?? limitPerKey) !== undefined && typeof key !== "function") {
+      throw new UsageError(`${name} needs a function as its key, such as key: (job) => job.tenant`);
+    }
+    if (limit || limitPerKey) this.checkUnserved(`the limit of ${name}`);
+    this.limits.add(name, "", { limit, limitPerKey });
     this.definitions.set(name, new Definition(this, name, this.queue, body, options));
     return this.definition(name);
   }
 
   /** Declares a function or a Temporal workflow that another app runs. */
-  remote<A extends unknown[] = unknown[], R = unknown>(name: string, options: { queue: string }): DurableFunction<A, R> {
-    return new Definition(this, name, options.queue) as DurableFunction<A, R>;
+  remote<A extends unknown[] = unknown[], R = unknown>(
+    name: string,
+    options: { queue: string; key?: (...args: A) => string | number | bigint },
+  ): DurableFunction<A, R> {
+    return new Definition(this, name, options.queue, undefined, { key: options.key }) as DurableFunction<A, R>;
+  }
+
+  /**
+   * Declares a queue that the app's workers serve, and returns its name for the option `queue` of a step.
+   *
+   * Across all workers, at most `limit` attempts run at a time, and `rate` begin per second. The options for each key count by
+   * the key of a step's run: `const model = app.stepQueue("model", { limit: 20, ratePerKey: 0.5 })`.
+   */
+  stepQueue(name: string, options: { limit?: number; limitPerKey?: number; rate?: number; ratePerKey?: number } = {}): string {
+    checkNames(options, ["limit", "limitPerKey", "rate", "ratePerKey"]);
+    if (!name || typeof name !== "string" || name === this.queue || this.stepQueues.includes(name)) {
+      throw new UsageError(`a step queue of the app '${this.queue}' has the name '${name}': give it a name of its own`);
+    }
+    this.checkUnserved(`the step queue '${name}'`);
+    this.limits.add("", name, options);
+    this.stepQueues.push(name);
+    return name;
+  }
+
+  /** Overwrites the cluster's limits and rates with the declared ones, and removes none. Needs the role `operator`. */
+  async applyLimits(): Promise<void> {
+    await this.limits.apply(this.connected());
+  }
+
+  /** @internal */
+  private checkUnserved(what: string): void {
+    if (!this.workers.size) return;
+    throw new UsageError(`${what} is declared while the app '${this.queue}' serves: import its module before serving`);
   }
 
   /** Lets this process start runs and use handles, without executing anything. */
@@ -105,7 +163,9 @@ export class App {
   /** @internal */
   async open(client: Client, worker?: Worker): Promise<Connection> {
     const add = this.clients.announce(client);
+    if (worker) this.workers.add(worker);
     const disconnect = (): void => {
+      if (worker) this.workers.delete(worker);
       this.clients.remove(client);
       client.channel.close();
     };

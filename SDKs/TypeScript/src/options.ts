@@ -39,6 +39,7 @@ export interface StartOptions<T = unknown> {
   timeout?: Duration;
   priority?: number;
   fairnessKey?: string;
+  attributes?: Readonly<Record<string, string | number | boolean | readonly string[]>>;
   signal?: readonly [Signal<unknown, T> | string, T];
 }
 
@@ -93,6 +94,8 @@ export type Middleware = (attempt: Attempt, next: () => Promise<unknown>) => Pro
 
 export interface ServeOptions extends ConnectOptions {
   queues?: readonly string[];
+  /** Restricts the worker to these queues. Without the app's own, it takes only steps. */
+  only?: readonly string[];
   slots?: number;
   cache?: number;
   grace?: Duration;

@@ -1,15 +1,22 @@
 """What the client needs to know of a function and its app."""
 
-from collections.abc import Callable, Mapping
+import inspect
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Protocol, TypedDict
 
 from .._errors import UsageError
 from .._wire import schema as pb
 from .._wire import values
+from .._wire.attributes import Attributes
+from .._wire.flow_keys import Key
 from .._wire.messages import Duration
 from .._wire.rules import FORMAT_2, STRICT, Rules
+from .._wire.stored.annotations import signature
 from .client import Client
+from .limits import Limits
 from .runs import find_run
+
+KeyFunction = Callable[..., Key]
 
 
 class StartOptions(TypedDict, total=False):
@@ -22,12 +29,14 @@ class StartOptions(TypedDict, total=False):
     priority: int
     fairness_key: str
     signal: tuple[str, object]
+    attributes: Attributes
 
 
 class _App(Protocol):
     queue: str
     _lease: float
     _is_strict: bool
+    _limits: Limits
 
     @property
     def _functions(self) -> Mapping[str, "Target"]: ...
@@ -47,7 +56,8 @@ class Target(Protocol):
     def _app(self) -> _App: ...
     @property
     def _result_hint(self) -> Any: ...
-    def _start_fields(self) -> dict[str, Any]: ...
+    def _key_of(self, args: Sequence[object], kwargs: dict[str, Any]) -> str | None: ...
+    def _start_fields(self, key: str | None = None) -> dict[str, Any]: ...
 
 
 def rules_of(function: Target) -> Rules:
@@ -58,6 +68,19 @@ def is_own(function: Target) -> bool:
     """A remote function may have the name of one of the app's own."""
     namesake = function._app._functions.get(function.name)
     return namesake is not None and namesake._body is function._body
+
+
+def check_key(function: Target, key: KeyFunction) -> None:
+    if not callable(key) or inspect.iscoroutinefunction(key):
+        raise UsageError(f"the key of {function.name} must be a plain function of its arguments, such as key=lambda job: job.tenant")
+    parameters = function._parameters.signature.parameters.values()
+    if inspect.isfunction(key) and not any(one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD) for one in parameters):
+        named = {one.name: one for one in parameters if one.kind is one.KEYWORD_ONLY}
+        try:
+            signature(key).bind(*(one for one in parameters if one.name not in named), **named)
+        except TypeError:
+            names = ", ".join(one.name for one in parameters)
+            raise UsageError(f"the key of {function.name} gets all its arguments but ctx: write key=lambda {names}: ...") from None
 
 
 async def check_owner(client: Client, function: Target, run: pb.WorkflowExecutionInfo, remedy: str) -> None:

@@ -37,12 +37,13 @@ def _write_header(client: Client, function: Target, header: pb.Header, *contents
             values.put(carrier, header.fields[TRACE_HEADER])
 
 
-async def start(client: Client, function: Target, arguments: pb.Payloads) -> Handle[Any]:
+async def start(client: Client, function: Target, arguments: pb.Payloads, key: str | None) -> Handle[Any]:
     client.check_caller()
+    await function._app._limits.declare(client)
     options, worker = function._options, client.worker
     policy = pb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE if options.get("reuse") else pb.WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE
     fields: dict[str, Any] = dict(
-        function._start_fields(), workflow_id=options["id"] if "id" in options else f"{function.name}-{uuid.uuid4()}",
+        function._start_fields(key), workflow_id=options["id"] if "id" in options else f"{function.name}-{uuid.uuid4()}",
         namespace=client.settings.namespace, input=arguments, identity=client.identity, request_id=os.urandom(16).hex(),
         workflow_task_timeout=duration(function._app._lease), workflow_id_reuse_policy=policy,
         workflow_id_conflict_policy=pb.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING,

@@ -23,7 +23,7 @@ class Poller(Protocol):
     client: Client
     key: str
     lease: float
-    # The app's own queue is the first.
+    app_name: str
     queues: list[str]
     sender: dict[str, Any]
     version: dict[str, Any]
@@ -71,7 +71,7 @@ class Polls(Generic[Task]):
             self.warn_at = self.warn_at or now + (5 if error.code in PASSING_CODES else 0)
             if now >= self.warn_at and not self.worker.is_stopping:
                 self.warn_at = now + _WARNING_SECONDS
-                log.warning("the app '%s' gets no work, and will retry: %s", self.worker.queues[0], error)
+                log.warning("the app '%s' gets no work, and will retry: %s", self.worker.app_name, error)
             return
         self.warn_at = 0
         if error or not task.task_token:

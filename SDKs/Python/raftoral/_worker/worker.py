@@ -9,6 +9,7 @@ from typing import Any, Protocol
 
 from .._client.client import CONNECT_SECONDS, Client
 from .._client.functions import Target
+from .._client.limits import Limits
 from .._client.schedules import Declarations
 from .._errors import UsageError, log
 from .._replay.definitions import Definition
@@ -19,6 +20,7 @@ from .._wire.messages import Duration, seconds
 from .._wire.settings import ConnectOptions
 from . import forks
 from .attempt import Middleware
+from .builds import warn_of_first_build
 from .cache import CACHED_RUN_COUNT
 from .execution import ABORT_SECONDS
 from .polls import Polls
@@ -39,6 +41,7 @@ class ServeOptions(ConnectOptions, total=False):
     """See docs/functions/behavior.md for the meaning and the default of each option."""
 
     queues: Sequence[str]
+    only: Sequence[str]
     slots: int
     threads: int
     cache: int
@@ -50,6 +53,8 @@ class _App(Protocol):
     queue: str
     _build: str | None
     _lease: float
+    _limits: Limits
+    _step_queues: list[str]
     _schedules: dict[str, str | timedelta]
 
     @property
@@ -57,6 +62,14 @@ class _App(Protocol):
     @property
     def _functions(self) -> Mapping[str, Target]: ...
     def _function(self, name: str) -> Definition: ...
+
+
+def _queues(app: _App, options: ServeOptions) -> list[str]:
+    known = list(dict.fromkeys([app.queue, *app._step_queues, *options.get("queues", ())]))
+    only = options.get("only", known)
+    if isinstance(only, str) or not only or not set(only) <= set(known):
+        raise ValueError(f"`only` is {only!r}, and must list some of the queues {known}: declare others with app.step_queue")
+    return [name for name in known if name in only]
 
 
 class Worker:
@@ -70,9 +83,10 @@ class Worker:
         self.variables = snapshot(self.channel.context)
         instance = uuid.uuid4()
         self.key, self.is_stopping = f"{instance}{_FORMAT_SUFFIX}", False
-        if isinstance(extra := options.get("queues", ()), str) or options.get("slots", 1) < 1:
+        if isinstance(options.get("queues", ()), str) or options.get("slots", 1) < 1:
             raise ValueError("`queues` must be a list of names, and `slots` must be greater than 0")
-        self.queues = list(dict.fromkeys([app.queue, *extra]))
+        self.app_name = app.queue
+        self.queues = _queues(app, options)
         self.sticky_queue: dict[str, Any] = {
             "name": f"{client.identity}-{instance}",
             "kind": pb.TASK_QUEUE_KIND_STICKY,
@@ -92,7 +106,7 @@ class Worker:
         self.steps = Steps(
             self, self.runs.find_step, options.get("slots", 1_000), options.get("threads", 100), options.get("middleware", ())
         )
-        queues = [{"name": app.queue}, *([self.sticky_queue] if self.runs.cache.count_max else [])]
+        queues = [{"name": app.queue}, *([self.sticky_queue] if self.runs.cache.count_max else [])] if app.queue in self.queues else []
         self.polls = [Polls(self, pb.PollWorkflowTaskQueue, queue, self.runs.take, self.poll) for queue in queues]
 
     def function(self, name: str) -> Definition:
@@ -103,7 +117,7 @@ class Worker:
 
     def takes_start(self, function: Target) -> bool:
         """For one of the app's own functions. With builds, only the server knows which one is current."""
-        return not self.is_stopping and not self.version and self.runs.free_count() > 0
+        return bool(self.polls) and not self.is_stopping and not self.version and self.runs.free_count() > 0
 
     def report(self, workflow_id: str, error: BaseException) -> None:
         log.error("the run %r waits for a fix: %r", workflow_id, error, exc_info=error)
@@ -114,10 +128,14 @@ class Worker:
             raise UsageError(f"the app '{self.app.queue}' has no functions: import their modules first, or use connect")
         if self.app._on_max_attempts == "pause":
             await self.client.require_pauses(f"the app '{self.app.queue}'", CONNECT_SECONDS)
+        await self.app._limits.declare(self.client)
         declarations = Declarations(self.client, [(self.app._functions[name], when) for name, when in self.schedules.items()])
         await declarations.wait(_DECLARE_SECONDS_BEFORE)
         self.client.worker, self.watchdog = self, Watchdog(self.lease, lambda: self.steps.keeper.is_active)
         self.channel.spawn(self.follow_limits())
+        self.channel.spawn(self.app._limits.warn_of_differences(self.client))
+        if self.version and self.app._build:
+            self.channel.spawn(warn_of_first_build(self.client, self.app.queue, self.app._build))
         forks.guard(self)
         self.tick()
         try:

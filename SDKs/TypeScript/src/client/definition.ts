@@ -3,7 +3,9 @@
 import { randomUUID } from "node:crypto";
 import type { Schema, StartOptions } from "../options";
 import type { Context, DurableFunction } from "../types";
+import { packAttributes } from "../wire/attributes";
 import { duration } from "../wire/durations";
+import { keyAttribute, keyText } from "../wire/flow-keys";
 import { FORMAT_HEADER } from "../wire/names";
 import { has, type Init } from "../wire/protobuf";
 import { hasNotes } from "../wire/rules";
@@ -13,22 +15,23 @@ import { traceHeader } from "../wire/traces";
 import { put } from "../wire/values";
 import { type Client, codeOf } from "./client";
 import { type Owner, packSignal, RunHandle, rulesOf } from "./handle";
+import type { Limits } from "./limits";
 import { checkOwner, checkReader, findRun } from "./runs";
 import type { Declaration } from "./schedules";
 import { CHECK_FIRST, REPEAT_WITH_ID, Write } from "./writes";
 
 export type Body = (ctx: Context, ...args: unknown[]) => Promise<unknown>;
 type Start = Init<api.StartWorkflowExecutionRequest & api.SignalWithStartWorkflowExecutionRequest>;
-const START_OPTIONS = ["id", "reuse", "delay", "timeout", "priority", "fairnessKey", "signal"];
+const START_OPTIONS = ["id", "reuse", "delay", "timeout", "priority", "fairnessKey", "signal", "attributes"];
 const ID_REMEDY = "choose another id, such as one that begins with the function's name";
 
 export class Definition implements DurableFunction<unknown[], unknown> {
   constructor(
-    readonly app: Owner,
+    readonly app: Owner & { readonly limits: Limits },
     readonly name: string,
     readonly queue: string,
     readonly body?: Body,
-    readonly declared: { schema?: Schema<unknown>; schedule?: string | number } = {},
+    readonly declared: { schema?: Schema<unknown>; schedule?: string | number; key?: (...args: never) => unknown } = {},
     readonly chosen: StartOptions = {},
   ) {}
 
@@ -41,9 +44,15 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     return new RunHandle(this, id);
   }
 
+  keyOf(args: readonly unknown[]): string | undefined {
+    const { key } = this.declared;
+    return key && keyText(Reflect.apply(key, undefined, args), this.name);
+  }
+
   /** What a start, a child and a schedule have in common. */
-  startFields(workflowId: string, input?: api.Payloads, mayRepeat?: boolean): Start {
-    const { timeout, priority, fairnessKey } = this.chosen;
+  startFields(workflowId: string, input?: api.Payloads, mayRepeat?: boolean, key?: string): Start {
+    const { timeout, priority, fairnessKey, attributes } = this.chosen;
+    const isLabelled = attributes !== undefined || key !== undefined;
     return {
       workflowId,
       input,
@@ -53,6 +62,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
       workflowExecutionTimeout: timeout === undefined ? undefined : duration(timeout),
       workflowIdReusePolicy: mayRepeat ? api.WorkflowIdReusePolicy.ALLOW_DUPLICATE : api.WorkflowIdReusePolicy.REJECT_DUPLICATE,
       priority: priority || fairnessKey ? { priorityKey: priority, fairnessKey } : undefined,
+      searchAttributes: isLabelled ? { indexedFields: { ...packAttributes(attributes ?? {}), ...keyAttribute(key) } } : undefined,
     };
   }
 
@@ -61,8 +71,9 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     const { id = `${this.name}-${randomUUID()}`, reuse, delay, signal } = this.chosen;
     const [rules, what] = [rulesOf(this.app), `the input of ${this.name}`];
     const input = rules.pack(args, what, client.settings.logger);
+    const request = this.startFields(id, input, reuse, this.keyOf(args));
     if (this.declared.schema) await rules.validated(rules.unpack(input), this.declared.schema, what);
-    const request = this.startFields(id, input, reuse);
+    if (!this.app.limits.areDeclared(client)) await this.app.limits.declare(client);
     request.requestId = randomUUID();
     request.workflowIdConflictPolicy = api.WorkflowIdConflictPolicy.USE_EXISTING;
     if (delay) request.workflowStartDelay = duration(delay);
@@ -104,9 +115,9 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     return this.join(client, id, runId, `${ID_REMEDY}. That run has received the signal`).catch(write.failAfterAnswer);
   }
 
-  schedule(): Declaration | undefined {
+  declaration(): Declaration | undefined {
     const [when, scheduleId] = [this.declared.schedule, `${this.queue}/${this.name}`];
     if (when === undefined) return undefined;
-    return { scheduleId, when, start: this.startFields(scheduleId, undefined, true), isStrict: this.app.isStrict };
+    return { scheduleId, when, start: this.startFields(scheduleId, undefined, true, this.keyOf([])), isStrict: this.app.isStrict };
   }
 }

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, CONNECT_MILLISECONDS } from "../client/client";
 import type { Definition } from "../client/definition";
+import type { Limits } from "../client/limits";
 import { Declarations } from "../client/schedules";
 import { ignore, UsageError } from "../errors";
 import type { ServeOptions } from "../options";
@@ -14,12 +15,13 @@ import { milliseconds } from "../wire/durations";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { CONNECT_OPTIONS } from "../wire/settings";
+import { warnOfFirstBuild } from "./builds";
 import { ABORT_MILLISECONDS } from "./execution";
 import { openCountOf, Polls } from "./polls";
 import { Runs } from "./runs";
 import { Steps } from "./steps";
 
-export const SERVE_OPTIONS = [...CONNECT_OPTIONS, "queues", "slots", "cache", "grace", "middleware"];
+export const SERVE_OPTIONS = [...CONNECT_OPTIONS, "queues", "only", "slots", "cache", "grace", "middleware"];
 const TICK_MILLISECONDS = 100;
 // How often a worker asks for the limits of its namespace.
 const LIMITS_MILLISECONDS = 30_000;
@@ -28,7 +30,20 @@ const [DECLARE_MILLISECONDS_BEFORE, DECLARE_MILLISECONDS_AFTER] = [500, 4_500];
 // The server gives the tasks of a run with history format 2 only to workers whose key ends so.
 const FORMAT_SUFFIX = "/raftoral-2";
 
-type App = Host["app"] & { readonly build?: string; readonly definitions: ReadonlyMap<string, Definition> };
+type App = Host["app"] & {
+  readonly build?: string;
+  readonly definitions: ReadonlyMap<string, Definition>;
+  readonly limits: Limits;
+  readonly stepQueues: readonly string[];
+};
+
+function queuesOf(app: App, options: ServeOptions): string[] {
+  const known = [...new Set([app.queue, ...app.stepQueues, ...(options.queues ?? [])])];
+  const { only = known } = options;
+  if (Array.isArray(only) && only.length && only.every((name) => known.includes(name))) return [...new Set(only)];
+  const [given, choices] = [JSON.stringify(only), JSON.stringify(known)];
+  throw new UsageError(`\`only\` is ${given}, and must list some of the queues ${choices}: declare others with app.stepQueue`);
+}
 
 export class Worker implements Host {
   readonly logger = this.client.settings.logger;
@@ -43,7 +58,7 @@ export class Worker implements Host {
   readonly steps: Steps;
   readonly runs: Runs;
   isStopping = false;
-  private readonly queues = [...new Set([this.app.queue, ...(this.options.queues ?? [])])];
+  private readonly queues = queuesOf(this.app, this.options);
   private readonly grace = milliseconds(this.options.grace ?? "20s");
   private readonly polls: Polls<"PollWorkflowTaskQueue">[] = [];
   private timers: NodeJS.Timeout[] = [];
@@ -77,9 +92,8 @@ export class Worker implements Host {
 
   /** With builds, only the server knows which one is current. */
   takesStart(definition: Definition): boolean {
-    return (
-      Boolean(definition.body) && this.isDeployed && !this.isStopping && !this.deploymentOptions && this.runs.freeCount() > 0
-    );
+    const takesRuns = this.polls.length > 0 && this.isDeployed && !this.isStopping;
+    return takesRuns && Boolean(definition.body) && !this.deploymentOptions && this.runs.freeCount() > 0;
   }
 
   bodyOf(step: Step): StepBody {
@@ -93,19 +107,23 @@ export class Worker implements Host {
   /** Calls `serves` before the first step can begin. */
   async start(serves: () => void): Promise<void> {
     if (this.app.onMaxAttempts === "pause") await this.client.requirePauses(`the app '${this.app.queue}'`, CONNECT_MILLISECONDS);
-    const schedules = this.isDeployed ? [...this.app.definitions.values()].flatMap((one) => one.schedule() ?? []) : [];
+    await this.app.limits.declare(this.client);
+    const schedules = this.isDeployed ? [...this.app.definitions.values()].flatMap((one) => one.declaration() ?? []) : [];
     const declarations = new Declarations(this.client, schedules);
     await declarations.wait(DECLARE_MILLISECONDS_BEFORE);
     const taker = { take: this.runs.take.bind(this.runs), poll: () => this.poll() };
     this.steps.start(this.queues);
     for (const queue of [{ name: this.app.queue }, ...(this.runs.cache.countMax ? [this.stickyQueue] : [])]) {
-      this.polls.push(new Polls(this, "PollWorkflowTaskQueue", queue, taker));
+      if (this.queues.includes(this.app.queue)) this.polls.push(new Polls(this, "PollWorkflowTaskQueue", queue, taker));
     }
     this.client.worker = this;
     this.timers = [
       setInterval(() => this.tick(), TICK_MILLISECONDS),
       setInterval(() => this.client.learnLimits(), LIMITS_MILLISECONDS),
     ];
+    void this.app.limits.warnOfDifferences(this.client);
+    // The polls report what is wrong with the connection.
+    if (this.isDeployed && this.app.build) warnOfFirstBuild(this.client, this.app.queue, this.app.build).catch(ignore);
     serves();
     this.tick();
     try {

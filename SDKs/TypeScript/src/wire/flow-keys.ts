@@ -1,0 +1,34 @@
+// The key by which limits tell customers apart. A run has it as a search attribute, and its queued steps as their fairness key.
+
+import { createHash } from "node:crypto";
+import { UsageError } from "../errors";
+import type { Payload, SearchAttributes } from "./schema";
+import { put } from "./values";
+
+export const KEY_ATTRIBUTE = "RaftoralKey";
+// The most that a fairness key may have. A longer key is replaced by its SHA-256, as in the other SDK.
+const KEY_BYTE_COUNT_MAX = 64;
+
+export function keyText(key: unknown, functionName: string): string {
+  if (typeof key !== "string" && typeof key !== "bigint" && !Number.isSafeInteger(key)) {
+    const kind = key === null ? "null" : typeof key;
+    throw new UsageError(`the key of ${functionName} is of the type ${kind}: return a string or an integer`);
+  }
+  const data = Buffer.from(String(key));
+  const fits = data.length <= KEY_BYTE_COUNT_MAX && !data.includes(0);
+  return fits ? data.toString() : createHash("sha256").update(data).digest("hex");
+}
+
+export function keyAttribute(key: string | undefined): Record<string, Payload> {
+  return key === undefined ? {} : { [KEY_ATTRIBUTE]: put(key) };
+}
+
+/** Any client can set the attribute, so it may hold no key. */
+export function storedKey(attributes: SearchAttributes): string | undefined {
+  const payload = attributes.indexedFields[KEY_ATTRIBUTE];
+  try {
+    return payload && keyText(JSON.parse(payload.data.toString()), "a run");
+  } catch {
+    return undefined;
+  }
+}

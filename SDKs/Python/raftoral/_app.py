@@ -80,7 +80,7 @@ class Function(Generic[P, R_co]):
 
         Raises `UsageError` if the id belongs to a run of another function.
         """
-        return await start(self._app._connected(), self, pack_input(self, args, kwargs), self._key_of(args, kwargs))
+        return await start(self._app._connected(), self, pack_input(self, args, kwargs))
 
     def handle(self, id: str) -> Handle[R_co]:
         """Returns a handle for the run with this id, which any process may have started. Does not check that it exists."""

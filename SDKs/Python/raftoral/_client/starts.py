@@ -3,7 +3,7 @@
 import os
 import uuid
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from .._errors import CallError
 from .._wire import schema as pb
@@ -21,8 +21,14 @@ from .writes import CHECK_FIRST, REPEAT_WITH_ID, Write
 _ID_REMEDY = "choose another id, such as one that begins with the function's name"
 
 
-def pack_input(function: Target, args: Sequence[object], kwargs: dict[str, Any]) -> pb.Payloads:
-    return rules_of(function).pack_arguments(function._parameters, args, kwargs, f"the input of {function.name}")
+class Input(NamedTuple):
+    arguments: pb.Payloads
+    key: str | None
+
+
+def pack_input(function: Target, args: Sequence[object], kwargs: dict[str, Any]) -> Input:
+    arguments = rules_of(function).pack_arguments(function._parameters, args, kwargs, f"the input of {function.name}")
+    return Input(arguments, function._key_of(args, kwargs))
 
 
 def _write_header(client: Client, function: Target, header: pb.Header, *contents: pb.Payloads) -> None:
@@ -37,9 +43,10 @@ def _write_header(client: Client, function: Target, header: pb.Header, *contents
             values.put(carrier, header.fields[TRACE_HEADER])
 
 
-async def start(client: Client, function: Target, arguments: pb.Payloads, key: str | None) -> Handle[Any]:
+async def start(client: Client, function: Target, packed: Input) -> Handle[Any]:
     client.check_caller()
     await function._app._limits.declare(client)
+    arguments, key = packed
     options, worker = function._options, client.worker
     policy = pb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE if options.get("reuse") else pb.WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE
     fields: dict[str, Any] = dict(

@@ -10,6 +10,7 @@ class Failed(Exception):
     """A business failure. It ends a step without a retry, and fails the run unless the function catches it.
 
     `details` must be storable. `type` is the failure type that callers see; the default is the class name.
+    A function catches a step's own subclass by that class, with its fields, and also as `StepFailed`.
     """
 
     message, type = "", ""

@@ -2,6 +2,7 @@
 
 import os
 import traceback
+from collections.abc import Iterable
 from typing import Any, TypeVar
 
 from .._errors import Failed, Reported, Unfit, Unstorable, UsageError
@@ -47,9 +48,11 @@ def new_failure(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0) -
     )
     if isinstance(error, Failed):
         failure.application_failure_info.type = _text(error.type or type(error).__name__)
+        # A subclass may have a field of its own with this name.
+        items = error.details if isinstance(error.details, Iterable) else ()
         try:
             # To refuse a detail for a lost part would lose all of it.
-            details = (FORMAT_2 if rules.is_strict else rules).pack_all(error.details, "a detail of a failure")
+            details = (FORMAT_2 if rules.is_strict else rules).pack_all(items, "a detail of a failure")
             values.check_size(details, "the list of details", DETAIL_BYTE_COUNT_MAX)
             failure.application_failure_info.details.CopyFrom(details)
         except UsageError as problem:

@@ -164,13 +164,9 @@ class App:
         if body is None:
             return functools.partial(self.function, name=name, schedule=schedule, key=key, limit=limit, limit_per_key=limit_per_key)
         name = name or body.__name__
-        kinds = {one.kind for one in signature(body).parameters.values()}
-        if (
-            not inspect.iscoroutinefunction(body)
-            or not kinds
-            or kinds & {inspect.Parameter.KEYWORD_ONLY, inspect.Parameter.VAR_KEYWORD}
-        ):
-            raise UsageError(f"write `async def {body.__name__}(ctx, ...)`, without keyword-only parameters")
+        takes_context = any(one.kind < one.KEYWORD_ONLY for one in signature(body).parameters.values())
+        if not inspect.iscoroutinefunction(body) or not takes_context:
+            raise UsageError(f"write `async def {name}(ctx, ...)`, and call blocking code with `await ctx.step(...)`")
         if name in self._functions:
             raise UsageError(f"the app '{self.queue}' has two functions '{name}': give one of them name=")
         function: Function[..., Any] = Function(self, name, body, self.queue)

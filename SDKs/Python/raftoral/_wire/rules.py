@@ -119,6 +119,14 @@ class Rules:
                 # Only the worker must be able to evaluate the hints.
                 hint = UNKNOWN
             self.put(item, packed.payloads.add(), hint, what)
+        if parameters.has_names and (named := parameters.named(args, kwargs)):
+            for name, item in named.items():
+                try:
+                    hint = parameters.hint_by_name(name)
+                except UsageError:
+                    hint = UNKNOWN
+                self.put(item, packed.payloads.add(), hint, what)
+            packed.payloads.add(metadata={"encoding": values.KEYWORDS_ENCODING}, data=values.to_json(list(named)))
         return packed
 
     def take(
@@ -213,9 +221,26 @@ class Rules:
         self, parameters: Parameters, packed: pb.Payloads, what: str, pins: Pins | None = None, key: str = ""
     ) -> list[Any]:
         payloads = packed.payloads
-        if len(payloads) != len(parameters.all):
+        if len(payloads) != len(parameters.positional) or parameters.has_names:
             parameters.signature.bind(*payloads)
         return [self.take(one, parameters.hint(index), what, pins, f"{key} {index}", True) for index, one in enumerate(payloads)]
+
+    def unpack_call(
+        self, parameters: Parameters, packed: pb.Payloads, what: str, pins: Pins | None = None, key: str = ""
+    ) -> tuple[list[Any], dict[str, Any]]:
+        """The input of a function. Other clients cannot name arguments, so their further ones fill the keyword-only parameters."""
+        payloads = list(packed.payloads)
+        if payloads and payloads[-1].metadata.get("encoding") == values.KEYWORDS_ENCODING:
+            names = values.from_json(payloads.pop().data)
+        elif parameters.keywords and not any(one.kind is one.VAR_POSITIONAL for one in parameters.positional):
+            names = parameters.keywords[: len(payloads[len(parameters.positional) :])]
+        else:
+            return self.unpack_arguments(parameters, packed, what, pins, key), {}
+        count = len(payloads) - len(names)
+        parameters.signature.bind(*payloads[:count], **dict.fromkeys(names))
+        hints = [*map(parameters.hint, range(count)), *map(parameters.hint_by_name, names)]
+        read = [self.take(one, hints[index], what, pins, f"{key} {index}", True) for index, one in enumerate(payloads)]
+        return read[:count], dict(zip(names, read[count:], strict=True))
 
 
 FORMAT_1, FORMAT_2, STRICT = Rules(1, False), Rules(2, False), Rules(2, True)
@@ -230,5 +255,7 @@ def digest(parameters: Parameters, args: Sequence[object], kwargs: dict[str, Any
     if has_notes(packed):
         packed = pb.Payloads(payloads=[pb.Payload(data=payload.data) for payload in packed.payloads])
         with contextlib.suppress(Unstorable):
-            packed = values.pack(*parameters.bound(args, kwargs))
+            # Format 1 has no keyword arguments.
+            if not (parameters.has_names and parameters.named(args, kwargs)):
+                packed = values.pack(*parameters.bound(args, kwargs))
     return hashlib.sha256(packed.SerializeToString(deterministic=True)).hexdigest()

@@ -23,6 +23,8 @@ NOTES_KEY = "raftoral-notes"
 # The notes as a codec has encoded them.
 SEALED_NOTES_KEY = "raftoral-sealed-notes"
 PIN_MARKER = "raftoral/value"
+# The encoding of a last payload, which names the keyword arguments before it. No value has it, and no codec changes it.
+KEYWORDS_ENCODING = b"raftoral/keywords"
 _JSON_LABEL = pb.Payload(metadata={"encoding": b"json/plain"}).SerializeToString()
 JSON_TYPES = {int, float, str, bool, list, dict, type(None)}
 
@@ -158,28 +160,44 @@ def result_hint(function: Any) -> Any:
 
 
 class Parameters:
-    """Arguments travel by position, as those of Temporal's SDKs do."""
+    """Arguments travel by position, as those of Temporal's SDKs do. Only those for keyword-only parameters have names."""
 
     def __init__(self, function: Callable[..., Any], skipped: int = 0) -> None:
         self.function = unwrapped(function)
-        self.all = list(signature(function).parameters.values())[skipped:]
-        self.signature = inspect.Signature(self.all)
+        parameters = list(signature(function).parameters.values())[skipped:]
+        self.signature = inspect.Signature(parameters)
+        self.positional = [one for one in parameters if one.kind < one.KEYWORD_ONLY]
+        self.keywords = [one.name for one in parameters if one.kind is one.KEYWORD_ONLY]
+        self.has_names = len(self.positional) < len(parameters)
 
     @functools.cached_property
     def hints(self) -> list[Any]:
-        return [resolved(one.annotation, self.function) for one in self.all]
+        return [resolved(one.annotation, self.function) for one in self.positional]
 
     def hint(self, index: int) -> Any:
-        return self.hints[min(index, len(self.all) - 1)]
+        return self.hints[min(index, len(self.positional) - 1)]
+
+    def hint_by_name(self, name: str) -> Any:
+        """Any name that no parameter takes goes to `**rest`, which is the last one."""
+        parameters = self.signature.parameters
+        if not (found := parameters.get(name)) or found.kind not in (found.POSITIONAL_OR_KEYWORD, found.KEYWORD_ONLY):
+            found = list(parameters.values())[-1]
+        return resolved(found.annotation, self.function)
 
     def declares(self, index: int) -> bool:
         """A bare `*arguments`, which stands for the parameters of a remote function, says nothing about the reader."""
-        parameter = self.all[min(index, len(self.all) - 1)]
+        parameter = self.positional[min(index, len(self.positional) - 1)]
         return parameter.kind is not parameter.VAR_POSITIONAL or parameter.annotation is not parameter.empty
 
     def bound(self, args: Sequence[object], kwargs: dict[str, object]) -> Sequence[object]:
-        if not kwargs and len(args) == len(self.all):
+        if not kwargs and len(args) == len(self.positional):
             return args
         bound = self.signature.bind(*args, **kwargs)
         bound.apply_defaults()
         return bound.args
+
+    def named(self, args: Sequence[object], kwargs: dict[str, object]) -> dict[str, object]:
+        """Declared names are sorted, so that another order of the parameters changes no input, and no key of a child."""
+        bound = self.signature.bind(*args, **kwargs)
+        bound.apply_defaults()
+        return dict.fromkeys(sorted(self.keywords)) | bound.kwargs

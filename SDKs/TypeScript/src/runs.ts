@@ -11,6 +11,13 @@ export interface RunFilter {
   where?: Attributes | undefined;
 }
 
+export interface PageOptions extends RunFilter {
+  /** The most runs on the page, from 1 to 1,000. The default is 50. */
+  size?: number | undefined;
+  /** The `cursor` of the previous page, which must have had the same filter. */
+  after?: string | undefined;
+}
+
 /** The newest run of an id, as it was when it was read. */
 export interface RunInfo {
   readonly id: string;
@@ -20,6 +27,12 @@ export interface RunInfo {
   readonly attributes: Attributes;
   /** The last value of `Context.setProgress`. */
   readonly progress: unknown;
+}
+
+export interface RunPage {
+  readonly runs: RunInfo[];
+  /** The `after` of the next page, or undefined at the end. */
+  readonly cursor: string | undefined;
 }
 
 export interface StepInfo {

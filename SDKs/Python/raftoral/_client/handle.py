@@ -3,25 +3,37 @@
 import asyncio
 import uuid
 from collections.abc import AsyncGenerator
-from typing import Any, Generic, Literal, TypeVar, cast
+from typing import Any, Generic, TypeVar, cast
 
 from .._errors import CallError, RunFailed, UsageError
 from .._wire import schema as pb
 from .._wire.failures import ending, error_of
+from .answers import Pause
 from .client import Client
+from .descriptions import RunDescription, describe
 from .functions import Target, check_owner, rules_of
+from .lists import Status, info_of, status_of
 from .runs import last_event
 from .streams import Chunk, read_stream
 from .writes import CHECK_FIRST, REPEAT, Write
 
 R_co = TypeVar("R_co", covariant=True)
-Status = Literal["running", "completed", "failed", "cancelled", "terminated", "timed out", "paused"]
-_STATUSES: dict[int, Status] = {2: "completed", 3: "failed", 4: "cancelled", 5: "terminated", 7: "timed out", 8: "paused"}
+_OWNER_REMEDY = "call handle() on that function instead"
 _ENDINGS = {
     pb.EVENT_TYPE_WORKFLOW_EXECUTION_CANCELED: "Cancelled",
     pb.EVENT_TYPE_WORKFLOW_EXECUTION_TERMINATED: "Terminated",
     pb.EVENT_TYPE_WORKFLOW_EXECUTION_TIMED_OUT: "TimedOut",
 }
+
+
+def client_of(function: Target, own: Client | None, kind: str, id: str) -> Client:
+    """A handle stays in the namespace of the client that has made it, also after that has closed."""
+    if own and not own.channel.is_closed:
+        return own
+    client = function._app._connected()
+    if own and own.settings.namespace != client.settings.namespace:
+        raise UsageError(f"the {kind} {id!r} is in the namespace '{own.settings.namespace}': connect the app to that one")
+    return client
 
 
 class Handle(Generic[R_co]):
@@ -38,13 +50,7 @@ class Handle(Generic[R_co]):
 
     @property
     def _client(self) -> Client:
-        own = self._own_client
-        if own and not own.channel.is_closed:
-            return own
-        client = self._function._app._connected()
-        if own and own.settings.namespace != client.settings.namespace:
-            raise UsageError(f"the run {self.id!r} is in the namespace '{own.settings.namespace}': connect the app to that one")
-        return client
+        return client_of(self._function, self._own_client, "run", self.id)
 
     def _names(self) -> dict[str, Any]:
         return {"workflow_execution": {"workflow_id": self.id}, "identity": self._client.identity}
@@ -60,7 +66,7 @@ class Handle(Generic[R_co]):
     async def _stored_result(self) -> pb.Payloads:
         run_id = self._run_id
         if not run_id and self._rules.is_strict:
-            await check_owner(self._client, self._function, info := await self._info(), "call handle() on that function instead")
+            await check_owner(self._client, self._function, info := await self._info(), _OWNER_REMEDY)
             run_id = info.execution.run_id
         last = await last_event(self._client, self.id, run_id)
         if last.event_type == pb.EVENT_TYPE_WORKFLOW_EXECUTION_COMPLETED:
@@ -74,7 +80,42 @@ class Handle(Generic[R_co]):
         return (await self._client.describe(self.id)).workflow_execution_info
 
     async def status(self) -> Status:
-        return _STATUSES.get((await self._info()).status, "running")
+        return status_of(await self._info())
+
+    async def _described(self) -> pb.DescribeWorkflowExecutionResponse:
+        described = await self._client.describe(self.id)
+        await check_owner(self._client, self._function, described.workflow_execution_info, _OWNER_REMEDY)
+        return described
+
+    async def progress(self) -> Any:
+        """Returns the last value of `Context.set_progress`, or None. It needs no worker."""
+        return info_of((await self._described()).workflow_execution_info).progress
+
+    async def describe(self) -> RunDescription:
+        """Returns the run with its steps, and why it waits. It reads the whole history, and needs no worker."""
+        return await describe(self._client, await self._described())
+
+    async def _pause(self, text: str) -> Pause:
+        pause = Pause(self._client, self.id, text)
+        await self._described()
+        return pause
+
+    async def retry_step(self, pause: str, *, even_if_acted: bool = False) -> None:
+        """Gives a paused step all its attempts again, with the same idempotency key. `pause` comes from `describe`.
+
+        A repetition does nothing. Raises `CallError` with `NOT_FOUND` if the pause has ended in another way, and `UsageError` if
+        the step is "in doubt" and `even_if_acted` is false.
+        """
+        await (await self._pause(pause)).retry_or_fail("retry", even_if_acted)
+
+    async def complete_step(self, pause: str, result: object) -> None:
+        """Like `retry_step`, but the function gets `result` from the step. A result of the wrong type stalls the run."""
+        packed = self._rules.pack_all([result], "the result of a step")
+        await (await self._pause(pause)).complete(packed)
+
+    async def fail_step(self, pause: str, *, even_if_acted: bool = False) -> None:
+        """Like `retry_step`, but the function gets the step's last failure as `StepFailed`, and a saga compensates."""
+        await (await self._pause(pause)).retry_or_fail("fail", even_if_acted)
 
     async def signal(self, name: str, value: object = None) -> None:
         """Sends a signal, and returns once it is stored. The run buffers it until `Context.receive` takes it."""

@@ -1,5 +1,7 @@
 """Finds runs, and follows them through continue-as-new, resets and repairs."""
 
+from collections.abc import AsyncIterator
+
 from .._errors import CallError
 from .._wire import schema as pb
 from .client import Client
@@ -36,3 +38,15 @@ async def last_event(client: Client, workflow_id: str, run_id: str) -> pb.Histor
         events = [event async for page in pages for event in page.events]
         if events and not (run_id := await successor(client, workflow_id, run_id, events[-1])):
             return events[-1]
+
+
+async def stored_events(client: Client, execution: pb.WorkflowExecution) -> AsyncIterator[pb.HistoryEvent]:
+    """The history so far. Its values stay encoded, so the reader needs no codec, and fetches no large values."""
+    token = b""
+    while True:
+        request = pb.GetWorkflowExecutionHistoryRequest(namespace=client.settings.namespace, execution=execution, next_page_token=token)
+        page = await client.channel.exchange(pb.GetWorkflowExecutionHistory, request)
+        for event in page.history.events:
+            yield event
+        if not (token := page.next_page_token):
+            return

@@ -19,18 +19,19 @@ _RETRY_SECONDS = 1
 _ROLE_REMEDY = "serve the app once with the role application or operator"
 
 
-def _check_fields(function: Target, line: str) -> None:
+def ambiguity_of(function: Target, line: str) -> str | None:
     """Many libraries begin 6 fields with the second. The server ends them with the year, so only a named year is clear."""
     fields = [word for word in line.partition("#")[0].split() if "=" not in word]
     if len(fields) != 6 or re.search(r"\d{4}", fields[5]):
-        return
-    text = (
+        return None
+    return (
         f"the schedule '{line}' of {function.name} has 6 fields, which begin with the minute and end with the year: "
         f"write '{' '.join(fields)} *' if the first field means seconds, or else '{' '.join(fields[:5])}'"
     )
-    if function._app._is_strict:
-        raise UsageError(text)
-    log.warning("%s", text)
+
+
+def spec_of(when: str | timedelta) -> dict[str, object]:
+    return {"cron_string": [when]} if isinstance(when, str) else {"interval": [{"interval": duration(when)}]}
 
 
 def _is_declared(schedule: pb.Schedule, declared: pb.Payload) -> bool:
@@ -56,7 +57,6 @@ async def _check_schedule(client: Client, schedule_id: str, declared: pb.Payload
 async def _declare(client: Client, function: Target, when: str | timedelta) -> None:
     """An operator's changes stay until the declaration changes, and a pause stays even then."""
     app, schedule_id = function._app, f"{function._app.queue}/{function.name}"
-    spec = {"cron_string": [when]} if isinstance(when, str) else {"interval": [{"interval": duration(when)}]}
     # Strictness is part of the declaration, so a rollback to 0.5.0 removes the header that would keep its workers out.
     declared = values.pack(f"{when} (strict)" if app._is_strict else str(when)).payloads[0]
     action = pb.NewWorkflowExecutionInfo(
@@ -65,7 +65,7 @@ async def _declare(client: Client, function: Target, when: str | timedelta) -> N
     )  # fmt: skip
     if app._is_strict:
         values.put(None, action.header.fields[FORMAT_HEADER])
-    schedule: dict[str, object] = {"spec": spec, "action": {"start_workflow": action}}
+    schedule: dict[str, object] = {"spec": spec_of(when), "action": {"start_workflow": action}}
     fields: dict[str, Any] = {"schedule_id": schedule_id, "identity": client.identity, "schedule": schedule}
     try:
         await client.call(pb.CreateSchedule, pb.CreateScheduleRequest(request_id=str(uuid.uuid4()), **fields))
@@ -85,7 +85,10 @@ class Declarations:
 
     def __init__(self, client: Client, schedules: list[tuple[Target, str | timedelta]]) -> None:
         for function, when in schedules:
-            _check_fields(function, str(when))
+            if ambiguity := ambiguity_of(function, str(when)):
+                if function._app._is_strict:
+                    raise UsageError(ambiguity)
+                log.warning("%s", ambiguity)
         self.client, self.is_detached = client, False
         self.refusal: Exception | None = None
         self.tasks = {function.name: client.channel.spawn(self.declare(function, when)) for function, when in schedules}

@@ -15,8 +15,8 @@ class Write:
     # Once the write has an answer, any later error hides its outcome.
     is_answered = False
 
-    def __init__(self, what: str, workflow_id: str, remedy: str) -> None:
-        self.what, self.workflow_id, self.remedy = what, workflow_id, remedy
+    def __init__(self, what: str, id: str, remedy: str, kind: str = "workflow") -> None:
+        self.what, self.id, self.remedy, self.kind = what, id, remedy, kind
 
     def __enter__(self) -> Self:
         return self
@@ -24,7 +24,7 @@ class Write:
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         if isinstance(error, CallError) and (error._is_in_doubt or self.is_answered):
             error.message += (
-                f". The outcome is unknown: {self.what} the workflow '{self.workflow_id}' "
+                f". The outcome is unknown: {self.what} the {self.kind} '{self.id}' "
                 f"may have taken effect, or may still do so. {self.remedy}"
             )
             error.args = error.code, error.message

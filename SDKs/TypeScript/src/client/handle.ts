@@ -2,24 +2,21 @@
 
 import { randomUUID } from "node:crypto";
 import { RunFailed, UsageError } from "../errors";
+import type { RunDescription } from "../runs";
 import type { Chunk, Handle, Signal, Status } from "../types";
 import { ending, errorOf } from "../wire/failures";
 import { has, type Init } from "../wire/protobuf";
 import { FORMAT_2, type Rules, STRICT } from "../wire/rules";
 import * as api from "../wire/schema";
+import { Pause } from "./answers";
 import { type Client, codeOf } from "./client";
+import { describe } from "./descriptions";
+import { infoOf, statusOf } from "./lists";
 import { checkOwner, checkReader, lastEvent } from "./runs";
 import { readStream } from "./streams";
 import { CHECK_FIRST, REPEAT, Write } from "./writes";
 
-const STATUSES: Record<number, Status> = {
-  2: "completed",
-  3: "failed",
-  4: "cancelled",
-  5: "terminated",
-  7: "timed out",
-  8: "paused",
-};
+const OWNER_REMEDY = "call handle() on that function instead";
 const ENDINGS: Record<number, string> = {
   [api.EventType.WORKFLOW_EXECUTION_CANCELED]: "Cancelled",
   [api.EventType.WORKFLOW_EXECUTION_TERMINATED]: "Terminated",
@@ -33,7 +30,7 @@ export interface Owner {
   connected(preferred?: Client): Client;
 }
 
-interface Target {
+export interface Target {
   readonly app: Owner;
   readonly name: string;
   readonly queue: string;
@@ -96,7 +93,7 @@ export class RunHandle implements Handle<unknown> {
     const packed = signal ? undefined : await this.#shortcut;
     if (packed) return this.#rules.unpack(packed);
     const run = !this.#runId && this.#rules.isStrict ? await this.info(signal) : undefined;
-    if (run) await checkOwner(client, this.#target, run, "call handle() on that function instead");
+    if (run) await checkOwner(client, this.#target, run, OWNER_REMEDY);
     const last = await lastEvent(client, this.id, run?.execution.runId ?? this.#runId, signal);
     if (last.eventType === api.EventType.WORKFLOW_EXECUTION_COMPLETED)
       return this.#rules.unpack(last.workflowExecutionCompletedEventAttributes.result);
@@ -111,7 +108,40 @@ export class RunHandle implements Handle<unknown> {
   }
 
   async status(): Promise<Status> {
-    return STATUSES[(await this.info()).status] ?? "running";
+    return statusOf(await this.info());
+  }
+
+  private async described(): Promise<api.DescribeWorkflowExecutionResponse> {
+    const described = await this.client().describe(this.id);
+    await checkOwner(this.client(), this.#target, described.workflowExecutionInfo, OWNER_REMEDY);
+    return described;
+  }
+
+  async progress<T>(): Promise<T | undefined> {
+    return infoOf((await this.described()).workflowExecutionInfo).progress as T | undefined;
+  }
+
+  async describe(): Promise<RunDescription> {
+    return describe(this.client(), await this.described());
+  }
+
+  private async pauseNamed(text: string): Promise<Pause> {
+    const pause = new Pause(this.client(), this.id, text);
+    await this.described();
+    return pause;
+  }
+
+  async retryStep(pause: string, options: { evenIfActed?: boolean } = {}): Promise<void> {
+    await (await this.pauseNamed(pause)).retryOrFail("retry", options);
+  }
+
+  async completeStep(pause: string, result: unknown): Promise<void> {
+    const packed = this.packList([result], "the result of a step");
+    await (await this.pauseNamed(pause)).complete(packed);
+  }
+
+  async failStep(pause: string, options: { evenIfActed?: boolean } = {}): Promise<void> {
+    await (await this.pauseNamed(pause)).retryOrFail("fail", options);
   }
 
   async signal(signal: Signal<unknown> | string, ...[value]: unknown[]): Promise<void> {

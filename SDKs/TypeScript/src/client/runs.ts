@@ -80,3 +80,17 @@ export async function lastEvent(client: Client, id: string, runId: string, signa
     if (!runId) return last;
   }
 }
+
+/** The history so far. Its values stay encoded, so the reader needs no codec, and fetches no large values. */
+export async function* storedEvents(
+  client: Client,
+  execution: api.WorkflowExecution,
+): AsyncGenerator<api.HistoryEvent, void, undefined> {
+  const name = "GetWorkflowExecutionHistory";
+  let nextPageToken: Buffer | undefined;
+  do {
+    const page = await client.channel.send(name, client.encode(name, { execution, nextPageToken }));
+    yield* page.history.events;
+    nextPageToken = page.nextPageToken;
+  } while (nextPageToken.length);
+}

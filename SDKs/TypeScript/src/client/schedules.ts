@@ -40,7 +40,7 @@ async function checkSchedule(client: Client, scheduleId: string, declared: api.P
 }
 
 /** Many libraries begin 6 fields with the second. The server ends them with the year, so only a named year is clear. */
-function ambiguityOf(line: string, scheduleId: string): string | undefined {
+export function ambiguityOf(line: string, scheduleId: string): string | undefined {
   const fields = line
     .split("#")[0]
     .split(/\s+/)
@@ -52,13 +52,17 @@ function ambiguityOf(line: string, scheduleId: string): string | undefined {
   );
 }
 
+export function specOf(when: string | number): Init<api.ScheduleSpec> {
+  return /[ @]/.test(String(when)) ? { cronString: [String(when)] } : { interval: [{ interval: duration(when as Duration) }] };
+}
+
 /** An operator's changes stay until the declaration changes, and a pause stays even then. */
 async function declareSchedule(client: Client, { scheduleId, when, start, isStrict }: Declaration): Promise<void> {
   // Strictness is part of the declaration, so a rollback to 0.5.0 removes the header that would keep its workers out.
   const declared = put(isStrict ? `${when} (strict)` : String(when));
   const header = isStrict ? { fields: { [FORMAT_HEADER]: put(undefined) } } : undefined;
   const schedule: Init<api.Schedule> = {
-    spec: /[ @]/.test(String(when)) ? { cronString: [String(when)] } : { interval: [{ interval: duration(when as Duration) }] },
+    spec: specOf(when),
     action: { startWorkflow: { ...start, header, memo: { fields: { schedule: declared } } } },
   };
   try {

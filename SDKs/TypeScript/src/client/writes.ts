@@ -10,8 +10,9 @@ export const CHECK_FIRST = "A second call could act twice, so first check 'rafto
 export class Write {
   constructor(
     private readonly what: string,
-    private readonly workflowId: string,
+    private readonly id: string,
     private readonly remedy: string,
+    private readonly kind = "workflow",
   ) {}
 
   /** Throws the error of the writing call. */
@@ -25,7 +26,7 @@ export class Write {
     if (!(error instanceof CallError)) throw error;
     const { message, stack } = error;
     error.message +=
-      `. The outcome is unknown: ${this.what} the workflow '${this.workflowId}' ` +
+      `. The outcome is unknown: ${this.what} the ${this.kind} '${this.id}' ` +
       `may have taken effect, or may still do so. ${this.remedy}`;
     // Loggers print the stack, which has its own copy of the message.
     error.stack = stack?.replace(message, () => error.message);

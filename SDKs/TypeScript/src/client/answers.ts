@@ -1,0 +1,85 @@
+// The three answers to a paused step. Each names one pause of one run, so a late or repeated answer cannot reach another.
+
+import { isDeepStrictEqual } from "node:util";
+import { UsageError } from "../errors";
+import { decode } from "../wire/protobuf";
+import { FORMAT_2 } from "../wire/rules";
+import type * as api from "../wire/schema";
+import { checkNames } from "../wire/settings";
+import { type Client, codeOf } from "./client";
+import { checkReader, storedEvents } from "./runs";
+import { REPEAT, Write } from "./writes";
+
+const PAUSE = /^(paused|doubt):([\w-]{1,64}):(\d{1,15}):(.+)$/s;
+
+export function pauseOf(runId: string, step: api.PausedStep): string {
+  return `${step.isSingleAttempt ? "doubt" : "paused"}:${runId}:${step.pauseId}:${step.activityId}`;
+}
+
+export class Pause {
+  private readonly isInDoubt: boolean;
+  private readonly execution: api.WorkflowExecution;
+  private readonly number: number;
+  private readonly stepId: string;
+
+  constructor(
+    private readonly client: Client,
+    workflowId: string,
+    text: string,
+  ) {
+    const parts = PAUSE.exec(text);
+    if (!parts) {
+      const shown = String(text).slice(0, 100);
+      throw new UsageError(`'${shown}' names no pause: give the \`pause\` of a paused step that describe() has returned`);
+    }
+    this.isInDoubt = parts[1] === "doubt";
+    this.execution = { workflowId, runId: parts[2] };
+    this.number = Number(parts[3]);
+    this.stepId = parts[4];
+  }
+
+  async retryOrFail(answer: "retry" | "fail", options: { evenIfActed?: boolean }): Promise<void> {
+    checkNames(options, ["evenIfActed"]);
+    if (this.isInDoubt && !options.evenIfActed) {
+      throw new UsageError(
+        `the step ${this.stepId} of '${this.execution.workflowId}' may have acted. ` +
+          `If it has, complete it with its result. If not, ${answer} it with { evenIfActed: true }`,
+      );
+    }
+    await this.send(answer);
+  }
+
+  async complete(result: api.Payloads): Promise<void> {
+    const { client, execution } = this;
+    await checkReader(client, execution.workflowId, result);
+    // A `StepResult` is no payload to the codec, so the value passes that within another request.
+    const carrier = "SignalWorkflowExecution";
+    const data = await client.seal(carrier, client.encode(carrier, { workflowExecution: execution, input: result }));
+    try {
+      await this.send("complete", decode(`${carrier}Request`, data).input.payloads[0]);
+    } catch (error) {
+      // The server knows a repetition by its bytes, which differ each time with a codec that encrypts.
+      if (codeOf(error) !== "NOT_FOUND" || !isDeepStrictEqual(await this.storedValues(), FORMAT_2.unpackAll(result))) throw error;
+    }
+  }
+
+  private async send(answer: string, result?: api.StepResult): Promise<void> {
+    const { workflowId, runId } = this.execution;
+    const request = { workflowId, runUuid: runId, activityId: this.stepId, pauseId: this.number, answer, result };
+    await this.client
+      .ask("AnswerStep", request)
+      .catch(new Write(`the answer to the step ${this.stepId} of`, workflowId, REPEAT).fail);
+  }
+
+  private async storedValues(): Promise<unknown[]> {
+    let scheduledId: number | undefined;
+    for await (const event of storedEvents(this.client, this.execution)) {
+      if (event.activityTaskScheduledEventAttributes.activityId === this.stepId) scheduledId = event.eventId;
+      const { scheduledEventId, result } = event.activityTaskCompletedEventAttributes;
+      if (scheduledEventId !== scheduledId) continue;
+      await this.client.unseal("Payloads", result);
+      return FORMAT_2.unpackAll(result);
+    }
+    return [];
+  }
+}

@@ -12,7 +12,7 @@ from .._errors import CallError, UsageError
 from .._replay.loop import RunLoop
 from .._wire import schema as pb
 from .._wire import values
-from .._wire.channel import Channel
+from .._wire.channel import PASSING_CODES, Channel
 from .._wire.link import RARE_PING_SECONDS
 from .._wire.pool import Method, Request, Response
 from .._wire.settings import Settings
@@ -49,14 +49,34 @@ class Client:
         # Temporal's server does not tell its limits, so these are its defaults.
         self.limits = pb.GetWorkerLimitsResponse(history_events=51_200, history_bytes=50 << 20, payload_bytes=2 << 20)
         self.is_raftoral = False
+        # Until then, `limits` and `is_raftoral` say nothing about the server.
+        self.is_ready = not settings.is_lazy
         self.relearn_at = float("inf")
 
     async def open(self) -> None:
         await self.channel.open()
+        if not self.is_ready:
+            return
         patience = min(CONNECT_SECONDS, self.settings.timeout)
         await self.channel.exchange(pb.GetSystemInfo, pb.GetSystemInfoRequest(), patience=patience)
         if (error := await self.learn_limits()) and error.code in ("NOT_FOUND", "UNAUTHENTICATED"):
             raise error
+
+    async def ready(self, patience: float | None = None) -> None:
+        """Waits until a lazy client knows what its server can do."""
+        if self.is_ready:
+            return
+        patience = self.settings.timeout if patience is None else patience
+        try:
+            await self.channel.exchange(pb.GetSystemInfo, pb.GetSystemInfoRequest(), patience=patience)
+            error = await self.learn_limits(patience)
+            if error and error.code in (*PASSING_CODES, "UNKNOWN", "NOT_FOUND", "UNAUTHENTICATED"):
+                raise error
+        except CallError as failure:
+            # The caller's own request has not been sent.
+            failure._is_in_doubt = False
+            raise
+        self.is_ready = True
 
     async def learn_limits(self, patience: float = 0) -> CallError | None:
         request = pb.GetWorkerLimitsRequest(namespace=self.settings.namespace)
@@ -109,6 +129,7 @@ class Client:
     async def call(self, method: Method[Request, Response], request: Request, is_wait: bool = False) -> Response:
         """One call in the client's namespace, through the codec. It leaves `request` as it is."""
         self.check_caller()
+        await self.ready()
         if not self.is_raftoral and self.channel.loop.time() >= self.relearn_at:
             self.relearn_at = float("inf")
             self.channel.spawn(self.learn_limits())

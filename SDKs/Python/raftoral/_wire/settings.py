@@ -29,6 +29,7 @@ class ConnectOptions(TypedDict, total=False):
     transport: Literal["builtin", "grpcio"]
     timeout: Duration
     tracing: bool
+    lazy: bool
 
 
 def check_names(options: Mapping[str, object], known: type) -> None:
@@ -75,6 +76,7 @@ class Settings:
         self.codec: Codec | None = options.get("codec")
         self.transport: str = given("transport") or "builtin"
         self.timeout = seconds(options.get("timeout", 60))
+        self.is_lazy = bool(options.get("lazy"))
         self.is_tracing = bool(options.get("tracing"))
         if self.transport not in ("builtin", "grpcio"):
             raise UsageError(f"there is no transport '{self.transport}': use builtin or grpcio")

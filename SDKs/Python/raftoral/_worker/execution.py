@@ -130,7 +130,7 @@ class Execution:
         self.is_in_body = True
         result, error = None, None
         try:
-            result = await call()
+            result = await self.pool.threads.queries.around(call)
         except (KeyboardInterrupt, SystemExit, GeneratorExit):
             raise
         except BaseException as raised:  # noqa: BLE001

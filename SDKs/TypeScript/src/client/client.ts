@@ -3,7 +3,15 @@
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CallError, UsageError } from "../errors";
-import { type AnswerOf, type CallOptions, Channel, errorsInDoubt, type MethodName, type RequestOf } from "../wire/channel";
+import {
+  type AnswerOf,
+  type CallOptions,
+  Channel,
+  errorsInDoubt,
+  type MethodName,
+  PASSING_CODES,
+  type RequestOf,
+} from "../wire/channel";
 import { convert } from "../wire/codec";
 import { RARE_PING_MILLISECONDS } from "../wire/peers";
 import { decode, encode, type Init } from "../wire/protobuf";
@@ -47,23 +55,43 @@ export class Client {
     pausesSteps: false,
   };
   isRaftoral = false;
+  /** Until then, `limits` and `isRaftoral` say nothing about the server. */
+  isReady = true;
   private relearnAt = Infinity;
   /** For each method, its request, and the namespace and the identity in that. */
   private readonly senders = new Map<MethodName, { type: keyof Messages; fields: Buffer }>();
 
   constructor(readonly settings: Settings) {}
 
-  async open(): Promise<void> {
+  async open(isLazy = false): Promise<void> {
     await this.channel.open();
+    this.isReady = !isLazy;
+    if (isLazy) return;
     await this.ask("GetSystemInfo", {}, { patience: Math.min(CONNECT_MILLISECONDS, this.settings.timeout) });
     const error = await this.learnLimits();
     if (["NOT_FOUND", "UNAUTHENTICATED"].includes(codeOf(error))) throw error;
   }
 
-  /** Returns its error. */
-  async learnLimits(patience = 0): Promise<unknown> {
+  /** Waits until a lazy client knows what its server can do. */
+  async ready(signal?: AbortSignal, patience = this.settings.timeout): Promise<void> {
+    if (this.isReady) return;
     try {
-      this.limits = await this.ask("GetWorkerLimits", {}, { timeout: 3_000, patience });
+      await this.ask("GetSystemInfo", {}, { patience, signal });
+      const error = await this.learnLimits(patience, signal);
+      signal?.throwIfAborted();
+      if ([...PASSING_CODES, "UNKNOWN", "NOT_FOUND", "UNAUTHENTICATED"].includes(codeOf(error))) throw error;
+    } catch (error) {
+      // The caller's own request has not been sent.
+      if (error instanceof CallError) errorsInDoubt.delete(error);
+      throw error;
+    }
+    this.isReady = true;
+  }
+
+  /** Returns its error. */
+  async learnLimits(patience = 0, signal?: AbortSignal): Promise<unknown> {
+    try {
+      this.limits = await this.ask("GetWorkerLimits", {}, { timeout: 3_000, patience, signal });
       this.isRaftoral = true;
       this.pingEvery(0);
     } catch (error) {
@@ -133,6 +161,7 @@ export class Client {
     request: Init<RequestOf<N>>,
     options: CallOptions = { timeout: 15_000 },
   ): Promise<AnswerOf<N>> {
+    if (!this.isReady && name !== "GetSystemInfo" && name !== "GetWorkerLimits") await this.ready(options.signal);
     if (!this.isRaftoral && performance.now() >= this.relearnAt) {
       this.relearnAt = Infinity;
       void this.learnLimits();

@@ -9,7 +9,7 @@ import { milliseconds } from "./durations";
 import type { Tracing } from "./traces";
 
 export const CONNECT_OPTIONS =
-  "namespace tls tlsCa tlsCert tlsKey tlsServerName token tokenFile codec transport timeout tracing logger".split(" ");
+  "namespace tls tlsCa tlsCert tlsKey tlsServerName token tokenFile codec transport timeout lazy tracing logger".split(" ");
 
 /** Plain JavaScript would ignore a misspelt option. */
 export function checkNames(options: object, known: readonly string[]): void {

@@ -5,10 +5,11 @@ from collections.abc import Callable
 from typing import Any
 
 from .._client.client import Client
-from .._errors import CallError, UsageError
+from .._errors import CallError, Unstorable, UsageError
 from .._replay import results
 from .._replay.events import PAUSE_SOURCE
 from .._replay.operations import Step
+from .._replay.raised import step_failure
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.channel import PASSING_CODES
@@ -86,6 +87,9 @@ async def of_result(client: Client, step: Step, result: object) -> Report:
     report = Completed()
     packed, run = report.result, step.run
     try:
+        # An adapter returns this for a body that has acted, and whose outcome it cannot record.
+        if type(result) is Unstorable:
+            raise result
         # Nobody reads the result of a compensation.
         result = None if step.compensation else result
         results.put(run.rules, result, packed.payloads.add(), step.hint, f"the result of {step.name}")
@@ -110,7 +114,7 @@ async def of_result(client: Client, step: Step, result: object) -> Report:
 
 
 async def of_error(client: Client, step: Step, error: BaseException) -> Report:
-    report = Failed(failure=new_failure(error, step.run.rules))
+    report = Failed(failure=step_failure(step, error))
     try:
         if client.settings.codec:
             await _encode(client, report)

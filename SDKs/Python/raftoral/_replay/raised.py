@@ -167,10 +167,9 @@ def step_failure(step: Step, error: BaseException) -> pb.Failure:
     except Exception:  # noqa: BLE001
         _warn_once(type(error).__qualname__, "let it have subclasses")
         return failure
-    if len(fields) > FIELD_COUNT_MAX:
-        _warn_once(type(error).__qualname__, f"give it at most {FIELD_COUNT_MAX} fields")
-        return failure
-    forms = {name: _store(value, _hint(classes, name), details) for name, value in fields.items()}
+    forms = {name: _store(fields[name], _hint(classes, name), details) for name in list(fields)[:FIELD_COUNT_MAX]}
+    # A further field needs a record only if a default would take its place.
+    forms |= {name: _LOST for name in fields if name not in forms and hasattr(type(error), name)}
     failure.source = _SOURCE + json.dumps({"classes": [_address(step, one) for one in classes], "fields": forms})
     return failure
 

@@ -54,6 +54,14 @@ export interface Codec {
   decode(payloads: Payload[]): Payload[] | Promise<Payload[]>;
 }
 
+/** Keeps large values. The SDK chooses the names, writes each only once, and retries a method that throws. */
+export interface Store {
+  /** Resolves once the object is durable, and all processes can read it. */
+  put(name: string, data: Uint8Array): Promise<unknown>;
+  /** Resolves to `undefined` if there is no such object. */
+  get(name: string): Promise<Uint8Array | undefined>;
+}
+
 export type Logger = Record<"debug" | "info" | "warn" | "error", (message: string, ...details: unknown[]) => void>;
 
 export interface ConnectOptions {
@@ -66,6 +74,8 @@ export interface ConnectOptions {
   token?: string | (() => string | Promise<string>);
   tokenFile?: string;
   codec?: Codec;
+  /** Where large values go: the path of a folder, or a store. */
+  store?: string | Store;
   transport?: "builtin" | "node:http2";
   timeout?: Duration;
   /** The module `@opentelemetry/api`. */

@@ -62,10 +62,11 @@ async def start(client: Client, function: Target, packed: Input) -> Handle[Any]:
     if worker and "delay" not in options and is_own(function) and worker.takes_start(function):
         request.request_eager_execution = True
     _write_header(client, function, request.header, arguments)
-    sent = client.channel.loop.time()
     with Write("the start of", request.workflow_id, CHECK_FIRST if options.get("reuse") else REPEAT_WITH_ID) as write:
         try:
-            answer = await client.channel.exchange(pb.StartWorkflowExecution, await client.channel.encode(request))
+            encoded = await client.channel.encode(request)
+            sent = client.channel.loop.time()
+            answer = await client.channel.exchange(pb.StartWorkflowExecution, encoded)
         except CallError as error:
             if error.code != "ALREADY_EXISTS":
                 raise

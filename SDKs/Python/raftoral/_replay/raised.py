@@ -16,7 +16,7 @@ from typing import Any, NoReturn
 
 from .._errors import Failed, StepFailed, UsageError, log
 from .._wire import schema as pb
-from .._wire.failures import DETAIL_BYTE_COUNT_MAX, error_of, new_failure
+from .._wire.failures import detail_room, error_of, new_failure
 from .._wire.rules import STRICT
 from .._wire.stored.annotations import annotations, resolved, unwrapped
 from .operations import Step
@@ -130,12 +130,12 @@ def _fields(error: Failed) -> dict[str, Any]:
     return {name: value for name, value in (vars(error) | slots).items() if name not in common and not name.startswith("__")}
 
 
-def _store(value: object, hint: Any, details: pb.Payloads) -> str:
+def _store(value: object, hint: Any, details: pb.Payloads, byte_count_max: int) -> str:
     """A field comes back equal or not at all, also in an app that is not strict."""
     for form, tried in [(_PLAIN, Any)] if hint is None else [(_HINTED, hint), (_PLAIN, Any)]:
         with contextlib.suppress(Exception):
             [payload] = STRICT.pack(value, tried, "a field").payloads
-            if details.ByteSize() + payload.ByteSize() <= DETAIL_BYTE_COUNT_MAX:
+            if details.ByteSize() + payload.ByteSize() <= byte_count_max:
                 read = STRICT.take(payload, tried, "a field", is_own=True)
                 if type(read) is type(value):
                     details.payloads.append(payload)
@@ -148,9 +148,9 @@ def _warn_once(name: str, remedy: str) -> None:
     log.warning("a function cannot catch a step's %s by that class, but as StepFailed: %s", name, remedy)
 
 
-def step_failure(step: Step, error: BaseException) -> pb.Failure:
+def step_failure(step: Step, error: BaseException, has_store: bool = False) -> pb.Failure:
     """The failure of an attempt."""
-    failure = new_failure(error, step.run.rules)
+    failure = new_failure(error, step.run.rules, has_store=has_store)
     # No code catches the failure of a compensation.
     if step.run.rules.format == 1 or step.compensation or not isinstance(error, Failed):
         return failure
@@ -167,7 +167,8 @@ def step_failure(step: Step, error: BaseException) -> pb.Failure:
     except Exception:  # noqa: BLE001
         _warn_once(type(error).__qualname__, "let it have subclasses")
         return failure
-    forms = {name: _store(fields[name], _hint(classes, name), details) for name in list(fields)[:FIELD_COUNT_MAX]}
+    room = detail_room(step.run.rules, has_store)
+    forms = {name: _store(fields[name], _hint(classes, name), details, room) for name in list(fields)[:FIELD_COUNT_MAX]}
     # A further field needs a record only if a default would take its place.
     forms |= {name: _LOST for name in fields if name not in forms and hasattr(type(error), name)}
     failure.source = _SOURCE + json.dumps({"classes": [_address(step, one) for one in classes], "fields": forms})

@@ -14,6 +14,8 @@ from .rules import FORMAT_1, FORMAT_2, Rules
 FAILURE_TEXT_LENGTH_MAX = 8_000
 # The details of one failure. Larger ones are left out.
 DETAIL_BYTE_COUNT_MAX = 256 << 10
+# The same for an app that has a store for large values.
+STORED_DETAIL_BYTE_COUNT_MAX = 256 << 20
 _CAUSE_COUNT_MAX = 5
 # The diagnosis has a remedy for this type.
 _UNFIT_RESULT = "UnfitResult"
@@ -34,12 +36,17 @@ def _text(value: object) -> str:
         return "(its __str__ fails)"
 
 
-def failure_of(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0) -> pb.Failure:
+def detail_room(rules: Rules, has_store: bool) -> int:
+    return STORED_DETAIL_BYTE_COUNT_MAX if has_store and rules.format > 1 else DETAIL_BYTE_COUNT_MAX
+
+
+def failure_of(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0, has_store: bool = False) -> pb.Failure:
     """A failure from the history stays as it is, so that the run's failure names its step."""
-    return error._failure if isinstance(error, Reported) and error._failure is not None else new_failure(error, rules, depth)
+    recorded = error._failure if isinstance(error, Reported) else None
+    return new_failure(error, rules, depth, has_store) if recorded is None else recorded
 
 
-def new_failure(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0) -> pb.Failure:
+def new_failure(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0, has_store: bool = False) -> pb.Failure:
     frames = [frame for frame in traceback.extract_tb(error.__traceback__) if not is_own_file(frame.filename)]
     failure = pb.Failure(
         message=_text(error.message or error if isinstance(error, Failed) else error)[:FAILURE_TEXT_LENGTH_MAX],
@@ -53,7 +60,7 @@ def new_failure(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0) -
         try:
             # To refuse a detail for a lost part would lose all of it.
             details = (FORMAT_2 if rules.is_strict else rules).pack_all(items, "a detail of a failure")
-            values.check_size(details, "the list of details", DETAIL_BYTE_COUNT_MAX)
+            values.check_size(details, "the list of details", detail_room(rules, has_store))
             failure.application_failure_info.details.CopyFrom(details)
         except UsageError as problem:
             failure.message += f" ({_text(problem)})"
@@ -64,7 +71,7 @@ def new_failure(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0) -
         if not isinstance(error, Unfit):
             failure.message = f"the value of {step_id} does not fit its type hint: {' '.join(failure.message.split())}"
     if error.__cause__ is not None and depth < _CAUSE_COUNT_MAX:
-        failure.cause.CopyFrom(failure_of(error.__cause__, rules, depth + 1))
+        failure.cause.CopyFrom(failure_of(error.__cause__, rules, depth + 1, has_store))
     return failure
 
 

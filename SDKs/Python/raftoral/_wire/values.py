@@ -134,6 +134,9 @@ def take(payload: pb.Payload, hint: Any = Any) -> Any:
     if encoding == b"binary/plain":
         return payload.data
     if not encoding.startswith(b"json/"):
+        if encoding == b"raftoral/reference":
+            name = payload.data[:200].decode(errors="replace")
+            raise UsageError(f"cannot read the large value {name}: check that all processes have the same store, and that it works")
         raise UsageError(f"a value has the encoding {encoding!r}: connect with the codec that wrote it")
     if hint is Any or type(hint) is type and hint in JSON_TYPES:
         value = from_json(payload.data)

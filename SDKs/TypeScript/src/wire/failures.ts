@@ -11,6 +11,8 @@ import { checkSize, sizeOf } from "./values";
 const FAILURE_TEXT_LENGTH_MAX = 8_000;
 // The details of one failure. Larger ones are left out.
 const DETAIL_BYTE_COUNT_MAX = 256 << 10;
+// The same for an app that has a store for large values.
+const STORED_DETAIL_BYTE_COUNT_MAX = 256 << 20;
 const CAUSE_COUNT_MAX = 5;
 const ENDINGS: Record<string, keyof Failure> = {
   TimedOut: "timeoutFailureInfo",
@@ -20,11 +22,11 @@ const ENDINGS: Record<string, keyof Failure> = {
 const recorded = new WeakMap<object, Failure>();
 
 /** A failure from the history stays as it is, because a repair finds the failed step by it. */
-export function failureOf(error: unknown, rules = FORMAT_1, depth = 0): Init<Failure> {
-  return recorded.get(error as object) ?? newFailure(error, rules, depth);
+export function failureOf(error: unknown, rules = FORMAT_1, depth = 0, hasStore = false): Init<Failure> {
+  return recorded.get(error as object) ?? newFailure(error, rules, depth, hasStore);
 }
 
-export function newFailure(thrown: unknown, rules = FORMAT_1, depth = 0): Init<Failure> {
+export function newFailure(thrown: unknown, rules = FORMAT_1, depth = 0, hasStore = false): Init<Failure> {
   const isError = thrown instanceof Error || types.isNativeError(thrown);
   const error: Error = isError ? thrown : { name: "Error", message: typeof thrown === "string" ? thrown : inspect(thrown) };
   let message = String(error.message).slice(0, FAILURE_TEXT_LENGTH_MAX);
@@ -33,7 +35,8 @@ export function newFailure(thrown: unknown, rules = FORMAT_1, depth = 0): Init<F
     // To refuse a detail for a lost part would lose all of it.
     const lenient = rules.isStrict ? FORMAT_2 : rules;
     details = error instanceof Failed ? lenient.pack(error.details, "a detail of a failure") : undefined;
-    if (details) checkSize(sizeOf(details), "the list of details", DETAIL_BYTE_COUNT_MAX);
+    const room = hasStore && rules.format > 1 ? STORED_DETAIL_BYTE_COUNT_MAX : DETAIL_BYTE_COUNT_MAX;
+    if (details) checkSize(sizeOf(details), "the list of details", room);
   } catch (problem) {
     [message, details] = [`${message} (${problem})`, undefined];
   }
@@ -46,7 +49,7 @@ export function newFailure(thrown: unknown, rules = FORMAT_1, depth = 0): Init<F
       details,
       nonRetryable: thrown instanceof Failed || thrown instanceof UsageError,
     },
-    cause: error.cause !== undefined && depth < CAUSE_COUNT_MAX ? failureOf(error.cause, rules, depth + 1) : undefined,
+    cause: error.cause !== undefined && depth < CAUSE_COUNT_MAX ? failureOf(error.cause, rules, depth + 1, hasStore) : undefined,
   };
 }
 

@@ -54,6 +54,10 @@ export function take(payload: Payload): unknown {
   if (encoding.startsWith("json/")) return JSON.parse(payload.data.toString());
   if (encoding === "binary/null") return undefined;
   if (encoding === "binary/plain") return new Uint8Array(payload.data);
+  if (encoding === "raftoral/reference") {
+    const name = payload.data.toString("utf8", 0, 200);
+    throw new UsageError(`cannot read the large value ${name}: check that all processes have the same store, and that it works`);
+  }
   throw new UsageError(`a value has the encoding '${encoding}': connect with the codec that wrote it`);
 }
 

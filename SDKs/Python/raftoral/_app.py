@@ -6,7 +6,7 @@ import contextvars
 import functools
 import inspect
 import signal
-from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Sequence
 from datetime import timedelta
 from typing import Any, Concatenate, Generic, Literal, ParamSpec, Protocol, TypeVar, Unpack, overload
 
@@ -15,12 +15,14 @@ from ._client.client import Client
 from ._client.functions import KeyFunction, StartOptions, check_key, rules_of
 from ._client.handle import Handle
 from ._client.limits import Limits
+from ._client.lists import Page, RunInfo, Selection, Status
+from ._client.schedule_handle import ScheduleHandle, set_schedule
 from ._client.starts import pack_input, start
 from ._errors import UsageError
 from ._replay.context import Context
 from ._replay.options import check_choice
 from ._wire import values
-from ._wire.attributes import pack_attributes
+from ._wire.attributes import Attributes, pack_attributes
 from ._wire.flow_keys import key_attribute, key_text
 from ._wire.messages import Duration, duration, seconds
 from ._wire.rules import Rules
@@ -85,6 +87,29 @@ class Function(Generic[P, R_co]):
     def handle(self, id: str) -> Handle[R_co]:
         """Returns a handle for the run with this id, which any process may have started. Does not check that it exists."""
         return Handle(self, id)
+
+    def list(self, *, status: Status | None = None, where: Attributes | None = None) -> AsyncGenerator[RunInfo, None]:
+        """Yields the newest run of each id: open runs first, and the latest first. All attributes of `where` must match."""
+        return Selection(self._app._connected(), self, status, where).all()
+
+    async def page(self, *, status: Status | None = None, where: Attributes | None = None, size: int = 50, after: str | None = None) -> Page:
+        """Returns up to `size` (1 to 1,000) runs of `list`, and the `after` of the next page, or None at the end."""
+        return await Selection(self._app._connected(), self, status, where).page(size, after)
+
+    async def count(self, *, status: Status | None = None, where: Attributes | None = None) -> int:
+        """Counts the runs of `list`."""
+        return await Selection(self._app._connected(), self, status, where).count()
+
+    async def schedule(self, id: str, when: str | timedelta, /, *args: P.args, **kwargs: P.kwargs) -> ScheduleHandle:
+        """Starts runs with these arguments by a cron expression or at an interval: `report.schedule("ada", "0 9 * * *", "ada")`.
+
+        It replaces a schedule with this id, but keeps its pause. Raises `UsageError` if that belongs to another function.
+        """
+        return await set_schedule(self._app._connected(), self, id, when, pack_input(self, args, kwargs), self._key_of(args, kwargs))
+
+    def schedule_handle(self, id: str) -> ScheduleHandle:
+        """Returns a handle for the schedule with this id. Does not check that it exists."""
+        return ScheduleHandle(self, id)
 
     def _key_of(self, args: Sequence[object], kwargs: dict[str, Any]) -> str | None:
         if self._key is None:

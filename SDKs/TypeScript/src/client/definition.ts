@@ -2,6 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import type { Schema, StartOptions } from "../options";
+import type { PageOptions, RunFilter, RunInfo, RunPage, ScheduleHandle } from "../runs";
 import type { Context, DurableFunction } from "../types";
 import { packAttributes } from "../wire/attributes";
 import { duration } from "../wire/durations";
@@ -16,7 +17,9 @@ import { put } from "../wire/values";
 import { type Client, codeOf } from "./client";
 import { type Owner, packSignal, RunHandle, rulesOf } from "./handle";
 import type { Limits } from "./limits";
+import { Selection } from "./lists";
 import { checkOwner, checkReader, findRun } from "./runs";
+import { Scheduled, setSchedule } from "./scheduled";
 import type { Declaration } from "./schedules";
 import { CHECK_FIRST, REPEAT_WITH_ID, Write } from "./writes";
 
@@ -42,6 +45,33 @@ export class Definition implements DurableFunction<unknown[], unknown> {
 
   handle(id: string): RunHandle {
     return new RunHandle(this, id);
+  }
+
+  list(filter: RunFilter = {}): AsyncIterableIterator<RunInfo> {
+    return new Selection(this.app.connected(), this, filter).all();
+  }
+
+  async page({ size, after, ...filter }: PageOptions = {}): Promise<RunPage> {
+    return new Selection(this.app.connected(), this, filter, ["size", "after"]).page(size, after);
+  }
+
+  async count(filter: RunFilter = {}): Promise<number> {
+    return new Selection(this.app.connected(), this, filter).count();
+  }
+
+  async schedule(id: string, when: string | number, ...args: unknown[]): Promise<ScheduleHandle> {
+    const client = this.app.connected();
+    const [rules, what] = [rulesOf(this.app), `the input of ${this.name}`];
+    const input = rules.pack(args, what, client.settings.logger);
+    const start = this.startFields(id, input, true, this.keyOf(args));
+    if (this.declared.schema) await rules.validated(rules.unpack(input), this.declared.schema, what);
+    if (this.body && (rules.isStrict || hasNotes(input))) start.header = { fields: { [FORMAT_HEADER]: put(undefined) } };
+    await this.app.limits.declare(client);
+    return setSchedule(client, this, id, when, start);
+  }
+
+  scheduleHandle(id: string): ScheduleHandle {
+    return new Scheduled(this, id);
   }
 
   keyOf(args: readonly unknown[]): string | undefined {

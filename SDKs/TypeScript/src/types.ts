@@ -39,6 +39,8 @@ export interface Context {
   readonly id: string;
   /** A logger that is silent during replay. */
   readonly logger: Logger;
+  /** Whether the code repeats what it has done before. Use it only to silence logs and metrics, and never to choose a step. */
+  readonly isReplaying: boolean;
   /** Whether the history has become long, and no update is running. */
   readonly shouldContinueAsNew: boolean;
 
@@ -51,6 +53,11 @@ export interface Context {
   child<A extends unknown[], R>(fn: DurableFunction<A, R>, ...args: A): Promise<R>;
   /** Starts a run that outlives this one, and returns its id. */
   startChild<A extends unknown[]>(fn: DurableFunction<A, unknown>, ...args: A): Promise<string>;
+  /**
+   * Runs `fn` as a child for each of up to 250,000 items, at most `limit` (1 to 1,000) at a time, and returns the results in
+   * order. Throws the `RunFailed` of the first item that fails, once no item is running.
+   */
+  map<T, R>(fn: DurableFunction<[item: T], R>, items: Iterable<T>, options: { limit: number }): Promise<R[]>;
 
   sleep(span: Duration): Promise<void>;
   /** Waits until handlers or other branches have made the condition true. */
@@ -60,6 +67,8 @@ export interface Context {
   receive<T>(signal: Signal<T, unknown> | string, options?: { timeout?: Duration; default?: T }): Promise<T>;
   /** Sends a signal to the run with this id. Throws `StepFailed` if none is running. */
   send<S extends Signal<unknown> | string>(id: string, signal: S, ...value: SignalValue<S>): Promise<void>;
+  /** Asks the run with this id to cancel, and does not wait for its end. Throws `StepFailed` if there is no such run. */
+  cancel(id: string): Promise<void>;
   /** As `Promise.race`, but it cancels the losers, and waits until their work has ended. */
   race<T extends readonly Racer[]>(racers: T): Promise<Winner<T[number]>>;
   /** Runs the compensations in reverse order if `block` fails or is cancelled. */
@@ -100,6 +109,8 @@ export interface Context {
   deprecatePatch(name: string): void;
   /** Sets search attributes. `null` removes one. */
   setAttributes(attributes: Record<string, string | number | boolean | Date | string[] | null>): void;
+  /** Shows up to 2 KiB of JSON to lists and handles, without a worker. No codec encodes it. `null` removes it. */
+  setProgress(progress: unknown): void;
   /** `return ctx.continueAsNew(…)` begins the function again with an empty history. Unread signals pass to the new run. */
   continueAsNew(...args: unknown[]): never;
 }

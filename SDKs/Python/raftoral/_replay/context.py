@@ -5,7 +5,7 @@ import contextvars
 import functools
 import inspect
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from datetime import UTC, datetime
 from random import Random
 from typing import Any, Literal, NoReturn, ParamSpec, TypeVar, cast, overload
@@ -22,6 +22,9 @@ from .calls import Calls, begin_child
 from .definitions import TypedDefinition
 from .groups import await_cancellation
 from .internals import calling_line, running_loop
+from .loop import current_task
+from .maps.batches import Batches
+from .maps.plan import plan_map
 from .operations import CancelRequest, now
 from .progress import show
 from .run import ContinueAsNew, Run
@@ -32,6 +35,7 @@ from .state import Operation
 P = ParamSpec("P")
 R = TypeVar("R")
 D = TypeVar("D")
+T = TypeVar("T")
 _MISSING: Any = object()
 
 
@@ -172,6 +176,23 @@ class Context(Calls):
         await await_cancellation(self._run)
         await (child := begin_child(self._run, function, args, kwargs, False))
         return child.workflow_id
+
+    async def map(self, function: TypedDefinition[[T], R], items: Iterable[T], /, *, limit: int) -> list[R]:
+        """Runs `function` as a child for each item, at most `limit` (1 to 1,000) at a time, and returns the results in order.
+
+        `await ctx.map(pay, invoice_ids, limit=20)` takes up to 250,000 items. Raises the `RunFailed` of the first item that
+        fails, once no item is running.
+        """
+        run = self._run
+        if run.is_abandoned:
+            await self._never()
+        run.check_access()
+        await await_cancellation(run)
+        plan = plan_map(run, function, items, limit)
+        current_task(run).drop_undos()
+        (batches := Batches(run, plan, run.convert(function._hint_for, run.rules))).advance()
+        await batches
+        return batches.results
 
     def saga(self, *, detached: bool = False) -> Saga:
         """`async with ctx.saga() as saga` runs the compensations in reverse order if its block fails or is cancelled.

@@ -12,6 +12,7 @@ from . import progress
 from .context import Context
 from .formats import rules_of
 from .ids import well_formed
+from .maps.messages import MAP_NAME
 from .operations import CancelRequest, Child, Step
 from .order import Order
 from .run import Run
@@ -92,6 +93,8 @@ def _signaled(run: Run, event: pb.WorkflowExecutionSignaledEventAttributes, even
     if event.signal_name == WAKE_SIGNAL:
         run.wakeup_count += 1
         run.was_woken_from_outside = not run.is_replaying
+    elif event.signal_name == MAP_NAME:
+        run.maps.receive(event.input)
     elif event.signal_name != STREAM_SIGNAL:
         run.signals.add(event.signal_name, Signal(event_id, event.input))
 
@@ -217,7 +220,7 @@ def _child_begun(run: Run, event: pb.StartChildWorkflowExecutionInitiatedEventAt
 @_on("child_workflow_execution_started")
 def _child_started(run: Run, event: pb.ChildWorkflowExecutionStartedEventAttributes, _: int) -> None:
     if isinstance(child := run.recorded.get(event.initiated_event_id), Child):
-        child.is_started = True
+        child.note_start(event.workflow_execution.run_id)
         if not child.is_awaited:
             run.recorded.pop(event.initiated_event_id).end()
 
@@ -241,7 +244,11 @@ def _child_failed(kind: str, run: Run, event: Any, _: int) -> None:
         else ending(kind, f"{_refusal(event)}: {_REUSE_REMEDY}" if kind == "NotStarted" else "the child has no result")
     )
     failure = pb.Failure(message=f"child {child.workflow_id} failed", cause=cause, child_workflow_execution_failure_info=info)
-    child.end(error=error_of(RunFailed, child.workflow_id, failure, run.rules))
+    error = error_of(RunFailed, child.workflow_id, failure, run.rules)
+    if kind == "NotStarted":
+        child.note_refusal(error)
+    else:
+        child.end(error=error)
 
 
 for _name, _kind in {"failed": "Failed", "canceled": "Cancelled", "timed_out": "TimedOut", "terminated": "Terminated"}.items():

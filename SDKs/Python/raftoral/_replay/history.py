@@ -6,14 +6,17 @@ A live run takes the same path as a replay, so races have the same winner.
 import contextlib
 import threading
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import Any, cast
 
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.rules import FORMAT_2, PIN_MARKER, STRICT
+from .definitions import Definition
 from .draws import Moved
 from .events import HANDLERS, WAKE_SIGNAL, mismatch
 from .formats import rules_of
+from .maps.batch import BatchFunction
+from .maps.messages import MAP_NAME
 from .operations import Timer
 from .order import Order
 from .run import Run
@@ -114,7 +117,8 @@ def seen_marker(run: Run, held_count: int) -> pb.Command | None:
 
 def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -> "_Audit | None":
     """The code runs before the events that record its rules and its markers."""
-    run.function = run.host.function(events[0].workflow_execution_started_event_attributes.workflow_type.name)
+    name = events[0].workflow_execution_started_event_attributes.workflow_type.name
+    run.function = cast(Definition, BatchFunction()) if name == MAP_NAME else run.host.function(name)
     if _COMPLETED not in kinds:
         run.rules = STRICT if run.function._app._is_strict else FORMAT_2
         return None
@@ -141,7 +145,8 @@ def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -
         elif name == UNFIT_MARKER:
             run.signals.unfit_ids.add(values.unpack(details["signal"]))
         elif name == PIN_MARKER:
-            run.pins[values.unpack(details["key"])] = details["value"].payloads[0]
+            run.pins[key := values.unpack(details["key"])] = details["value"].payloads[0]
+            run.pin_event_ids[key] = event.event_id
         elif name == WAIT_MARKER and event.HasField("user_metadata"):
             run.shown_wait = values.take(event.user_metadata.summary)
     run.draws.records = run.draws.moved or run.draws.records
@@ -172,12 +177,13 @@ class _Audit:
             # The length of a timer no longer matters once the code has gone on after it.
             self.timers = {timer: span for timer, span in self.timers.items() if not (timer.done() or timer.is_unwanted)}
         if kind == _COMPLETED or kind == _ACCEPTED:
-            self.surplus_count = len(run.unsent) + run.is_over() - self.held_counts.get(self.completed_id, 0)
+            unsent_count = sum(not one.is_part for one in run.unsent.values())
+            self.surplus_count = unsent_count + run.is_over() - self.held_counts.get(self.completed_id, 0)
         elif kind == _STARTED:
             self.check_surplus()
         elif kind == pb.EVENT_TYPE_REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION_INITIATED:
             self.surplus_count -= event.event_id in run.recorded
-        elif kind in _OPERATIONS:
+        elif kind in _OPERATIONS and not run.recorded[event.event_id].is_part:
             self.surplus_count -= 1
             if isinstance(timer := run.recorded[event.event_id], Timer):
                 recorded = event.timer_started_event_attributes.start_to_fire_timeout

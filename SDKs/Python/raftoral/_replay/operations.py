@@ -179,6 +179,12 @@ class Child(Operation):
     workflow_id = ""
     is_awaited, is_started = True, False
 
+    def note_start(self, run_id: str) -> None:
+        self.is_started = True
+
+    def note_refusal(self, error: BaseException) -> None:
+        self.end(error=error)
+
     def withdrawal(self) -> pb.Command | None:
         if not self.is_started:
             return None

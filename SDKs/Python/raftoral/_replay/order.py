@@ -98,7 +98,7 @@ class Order:
         """The repetition may come many workflow tasks after the replay."""
         if self.lost:
             for operation in run.unsent.values():
-                if not isinstance(operation, Timer | CancelRequest):
+                if not (operation.is_part or isinstance(operation, Timer | CancelRequest)):
                     self.check(_call(operation, _asked(operation)), operation.id)
                     self.count(operation)
             if not run.allows_new_arguments:

@@ -22,6 +22,7 @@ from .draws import Draws
 from .generators import Generators
 from .ids import StepIDs
 from .loop import IO_REMEDY, Task
+from .maps.messages import MapState
 from .operations import Timer
 from .order import Order
 from .patches import Patches
@@ -41,6 +42,8 @@ class Run(RunState):
     # The last one that has woken the code.
     event: pb.HistoryEvent
     latest_time = 0.0
+    # The id by which its parent knows it, also after a reset.
+    first_run_id = ""
     is_cancel_requested = False
     # The last event that it has read, apart from those of a workflow task that the server may discard.
     read_id = 0
@@ -72,8 +75,17 @@ class Run(RunState):
         # The search attributes that the next run inherits.
         self.attributes: dict[str, pb.Payload] = {}
 
+    @functools.cached_property
+    def maps(self) -> MapState:
+        return MapState()
+
+    @functools.cached_property
+    def pin_event_ids(self) -> dict[str, int]:
+        return {}
+
     def start(self, started: pb.WorkflowExecutionStartedEventAttributes, make_context: Callable[["Run"], object]) -> None:
         self.original_id, self.queue = started.original_execution_run_id, started.task_queue.name
+        self.first_run_id = self.original_id
         if fields := started.header.fields:
             if TRACE_HEADER in fields:
                 self.header = pb.Header(fields={TRACE_HEADER: fields[TRACE_HEADER]})

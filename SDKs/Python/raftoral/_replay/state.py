@@ -61,6 +61,8 @@ class RunState(RunLoop):
     # The progress, which the next run inherits.
     memo: pb.Memo | None = None
     is_replaying = False
+    # Its worker moves large values to a store.
+    has_store = False
     allows_new_arguments = False
     # The server's advice to continue as new: in the last workflow task that has started, and as the code sees it.
     is_long = seems_long = False
@@ -162,6 +164,8 @@ class Operation(Future):
     is_unwanted = False
     # Whether it counts toward the run's open work.
     is_work = True
+    # A map has begun it, and checks its own replay. After a repair, it begins items that the failure has held back.
+    is_part = False
     command: pb.Command
     # A scope of anyio knows its own cancellation by this.
     cancel_message: Any = None

@@ -9,6 +9,8 @@ import { checkNames } from "../wire/settings";
 import { put, sizeOf } from "../wire/values";
 import type { Startable } from "./host";
 import { digest, uuid5 } from "./ids";
+import { Batches } from "./maps/batches";
+import { planMap } from "./maps/plan";
 import { type Branch, Operation } from "./operation";
 import { Activity, CancelRequest, Child, checkOptions, checkStep, Step, Wait } from "./operations";
 import { checkTakesContext, innermost, ownerOf } from "./ownership";
@@ -24,7 +26,7 @@ import { attached } from "./variables";
 
 type Options = StepOptions & { schema?: Schema<unknown> };
 
-type Call = Exclude<keyof RunContext, "id" | "logger" | "isReplaying" | "shouldContinueAsNew">;
+type Call = Exclude<keyof Context, "id" | "logger" | "isReplaying" | "shouldContinueAsNew">;
 
 /** Whether each call returns a promise. */
 const WAITS: Record<Call, boolean> = {
@@ -32,6 +34,7 @@ const WAITS: Record<Call, boolean> = {
   activity: true,
   child: true,
   startChild: true,
+  map: true,
   sleep: true,
   until: true,
   receive: true,
@@ -172,6 +175,13 @@ export class RunContext implements Context {
       startChildWorkflowExecutionCommandAttributes: { ...fn.startFields(id, input, reuse), control, header, parentClosePolicy },
     });
     return Object.assign(child, { isAwaited, inputByteCount: sizeOf(input) }).promise;
+  }
+
+  map(fn: unknown, items: Iterable<unknown>, options: { limit: number }): Promise<never> {
+    const run: Run = this.#run;
+    if (!isStartable(fn))
+      run.refuse("ctx.map runs a durable function for each item: declare one with app.function, and call ctx.step there");
+    return new Batches(run, planMap(run, fn, items, options)).open();
   }
 
   sleep(span: Duration): Promise<void> {

@@ -6,6 +6,8 @@ import { STREAM_SIGNAL } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { RunContext } from "./context";
+import { batchFunction } from "./maps/batch";
+import { MAP_NAME } from "./maps/messages";
 import type { Operation } from "./operation";
 import { type Activity, CancelRequest, type Child, type Step, ticketOf, type Wait } from "./operations";
 import { inheritProgress } from "./progress";
@@ -68,10 +70,12 @@ function stepFailed(run: Run, event: Init<api.ActivityTaskFailedEventAttributes>
   );
 }
 
-function childFailed(run: Run, event: Init<api.ChildWorkflowExecutionFailureInfo>, cause: Init<api.Failure>): void {
+function childFailed(run: Run, event: Init<api.ChildWorkflowExecutionFailureInfo>, cause: Init<api.Failure>, isRefused = false): void {
   const child = ended<Child>(run, event.initiatedEventId ?? 0);
   const failure = { message: `child ${child?.workflowId} failed`, cause, childWorkflowExecutionFailureInfo: event };
-  child?.end(undefined, errorOf(RunFailed, child.workflowId, failure, run.rules));
+  const error = child && errorOf(RunFailed, child.workflowId, failure, run.rules);
+  if (isRefused) child?.noteRefusal(error);
+  else child?.end(undefined, error);
 }
 
 function words(cause = "an unknown cause"): string {
@@ -92,7 +96,8 @@ const HANDLERS: Handlers = {
       if (!SERVER_ATTRIBUTES.test(name)) run.attributes[name] = payload;
     }
     inheritProgress(run, event.memo);
-    run.start(event, new RunContext(run));
+    const { name } = event.workflowType;
+    run.start(event, new RunContext(run), name === MAP_NAME ? batchFunction(run) : run.host.app.definition(name));
   },
   workflowTaskStarted(run, event) {
     run.isLong = event.suggestContinueAsNew;
@@ -103,6 +108,7 @@ const HANDLERS: Handlers = {
   },
   workflowExecutionSignaled(run, event, id) {
     if (event.signalName === STREAM_SIGNAL || event.signalName === WAKE_SIGNAL) return;
+    if (event.signalName === MAP_NAME) return run.ownMaps().receive(event.input);
     run.signals.add(event.signalName, id, event.input.payloads[0]);
     run.wake();
   },
@@ -140,7 +146,7 @@ const HANDLERS: Handlers = {
   },
   childWorkflowExecutionStarted(run, event) {
     const child = run.recorded.get(event.initiatedEventId) as Child | undefined;
-    if (child?.isAwaited) child.isStarted = true;
+    if (child?.isAwaited) child.noteStart(event.workflowExecution.runId);
     else ended(run, event.initiatedEventId)?.end(child?.workflowId);
   },
   childWorkflowExecutionCompleted: (run, event) => ended(run, event.initiatedEventId)?.complete(event.result),
@@ -153,6 +159,7 @@ const HANDLERS: Handlers = {
       run,
       event,
       ending("NotStarted", `${words(api.StartChildWorkflowExecutionFailedCause[event.cause])}: ${REUSE_REMEDY}`),
+      true,
     ),
 
   requestCancelExternalWorkflowExecutionInitiated(run, { control }, id) {

@@ -14,6 +14,12 @@ export interface Startable {
   startFields(workflowId: string, input?: Payloads, mayRepeat?: boolean): Init<StartWorkflowExecutionRequest>;
 }
 
+export interface Limits {
+  historyEvents: number;
+  historyBytes: number;
+  payloadBytes: number;
+}
+
 /** A worker, or the replay of an export. */
 export interface Host {
   readonly app: {
@@ -25,5 +31,6 @@ export interface Host {
     readonly clients: { inStepOf<T>(worker: object, body: () => T): T };
   };
   readonly logger: Logger;
+  readonly client?: { readonly limits: Limits };
   checked(packed: Payloads, what: string): Payloads;
 }

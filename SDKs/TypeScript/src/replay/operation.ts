@@ -48,6 +48,8 @@ export class Operation {
   /** Whether it ends by itself, and counts toward the run's open work. */
   isWork = true;
   isStep = false;
+  /** A map has begun it, cancels it, and checks its own replay. After a repair, it begins items that the failure has held back. */
+  isPart = false;
   /** Whether this process has called its body. */
   isEntered = false;
   inputByteCount = 0;
@@ -82,7 +84,7 @@ export class Operation {
 
   /** Once work is recorded, its caller gets `Cancelled` only with its end. */
   cancel(): void {
-    if (this.isUnwanted || !this.run.open.has(this.id)) return;
+    if (this.isUnwanted || this.isPart || !this.run.open.has(this.id)) return;
     this.isUnwanted = true;
     if (!this.eventId || !this.isWork) this.end();
     if (this.eventId) this.run.unwanted.add(this);

@@ -159,6 +159,14 @@ export class Child extends Operation {
   isAwaited = true;
   isStarted = false;
 
+  noteStart(_runId: string): void {
+    this.isStarted = true;
+  }
+
+  noteRefusal(error: unknown): void {
+    this.end(undefined, error);
+  }
+
   withdrawal(): Init<Command> | undefined {
     if (!this.isStarted) return undefined;
     return {

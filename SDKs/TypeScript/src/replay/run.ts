@@ -9,7 +9,9 @@ import type { Init } from "../wire/protobuf";
 import { hasNotes } from "../wire/rules";
 import * as api from "../wire/schema";
 import { pack, put, take } from "../wire/values";
+import type { Startable } from "./host";
 import { digest, uuid5 } from "./ids";
+import { MapState } from "./maps/messages";
 import { brief, marker, SEEN_MARKER, summarized, WAIT_MARKER } from "./markers";
 import { Wait } from "./operations";
 import { Patches } from "./patches";
@@ -29,6 +31,9 @@ export class Run extends RunState {
   /** The search attributes that the next run inherits. */
   readonly attributes: Record<string, api.Payload> = {};
   updates?: Updates;
+  private maps?: MapState;
+  /** The id by which its parent knows it, also after a reset. */
+  firstRunId = "";
   /** The arguments of the next run. */
   continuation?: api.Payloads;
   /** The last event that it has read, apart from those of a workflow task that the server may discard. */
@@ -40,13 +45,14 @@ export class Run extends RunState {
   /** The summary of its last marker of a wait. */
   recordedWaits = "";
 
-  start(started: api.WorkflowExecutionStartedEventAttributes, context: Context): void {
-    const { body, declared } = this.host.app.definition(started.workflowType.name);
+  start(started: api.WorkflowExecutionStartedEventAttributes, context: Context, fn: Pick<Startable, "body" | "declared">): void {
+    const { body, declared } = fn;
     const { [TRACE_HEADER]: trace, [SIGNALS_HEADER]: carried, [KEYS_HEADER]: keys } = started.header.fields;
     // A retry, a cron schedule and a copied start repeat the headers of another run.
     const isFresh = started.initiator <= api.ContinueAsNewInitiator.WORKFLOW;
     const isOwn = isFresh && (started.continuedExecutionRunId || started.parentInitiatedEventId);
     this.originalId = isOwn && keys ? String(take(keys)) : started.originalExecutionRunId;
+    this.firstRunId = started.originalExecutionRunId;
     this.name = started.workflowType.name;
     this.queue = started.taskQueue.name;
     if (trace) this.header = { fields: { [TRACE_HEADER]: trace } };
@@ -96,6 +102,11 @@ export class Run extends RunState {
     return this.updates;
   }
 
+  ownMaps(): MapState {
+    this.maps ??= new MapState();
+    return this.maps;
+  }
+
   answer({ queryType, queryArgs }: api.WorkflowQuery): api.Payloads {
     const handler = this.queries.get(queryType);
     if (!handler && queryType === STACK_QUERY) return pack(this.stack());
@@ -114,6 +125,7 @@ export class Run extends RunState {
 
   /** The markers that end a workflow task, once its operations have left `unsent`. */
   markers(): Init<api.Command>[] {
+    if (this.maps && !this.hasEnded()) for (const window of this.maps.windows) window.checkRoom();
     if (!this.seen) return [];
     const isOver = this.hasEnded();
     const record = this.seen.flush(this.rules.isStrict && !isOver ? this.unsent.size : 0);

@@ -48,6 +48,9 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   readonly notes: Init<api.Command>[] = [];
   /** The values that schemas have drawn. */
   private pins?: Map<string, api.Payload>;
+  pinEventIds?: Map<string, number>;
+  /** Its worker moves large values to a store. */
+  hasStore = false;
   isReplaying = false;
   isCancelRequested = false;
   /** The server's advice to continue as new: in the last workflow task that has started, and as the code sees it. */
@@ -134,9 +137,9 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   }
 
   /** Packs values of the function. Code that caught the error would take another path under other limits. */
-  store(values: readonly unknown[], what: string): api.Payloads {
+  store(values: readonly unknown[], what: string, rules = this.rules): api.Payloads {
     try {
-      return this.host.checked(this.rules.pack(values, what, this.logger), what);
+      return this.host.checked(rules.pack(values, what, this.logger), what);
     } catch (error) {
       if (this.rules.format > 1) this.stall(error);
       throw error;
@@ -169,9 +172,11 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
     return this.pins?.get(key);
   }
 
-  keepPin(key: string, payload: api.Payload): void {
+  keepPin(key: string, payload: api.Payload, eventId = 0): void {
     this.pins ??= new Map();
     this.pins.set(key, payload);
+    this.pinEventIds ??= new Map();
+    this.pinEventIds.set(key, eventId);
   }
 
   pin(key: string, payload: api.Payload): void {

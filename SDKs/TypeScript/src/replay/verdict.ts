@@ -106,7 +106,7 @@ export class Verdict {
     const { eventId, unsent, heldCount, hasEnded } = this.task;
     this.task = undefined;
     if (hasEnded) throw differs(this.run, eventId, "records that the run went on, but the function has ended");
-    const missing = unsent.filter((operation) => !operation.eventId);
+    const missing = unsent.filter((operation) => !operation.eventId && !operation.isPart);
     if (missing.length <= heldCount) return;
     throw differs(this.run, eventId, `records a workflow task without ${missing[0].id}, but the function now begins that there`);
   }
@@ -114,6 +114,7 @@ export class Verdict {
   private checkTimer({ eventId, timerStartedEventAttributes: { timerId, startToFireTimeout } }: HistoryEvent): void {
     const before = Math.min(lengthOf(startToFireTimeout), TIMER_MILLISECONDS_MAX);
     const wait = this.run.recorded.get(eventId) as Wait;
+    if (wait.isPart) return;
     const now = Math.min(wait.span, TIMER_MILLISECONDS_MAX);
     if (Math.abs(now - before) <= 1 || this.isClosed || this.pastTimers.has(eventId)) return;
     const text = `records ${timerId} with ${before} ms, but the function now waits ${now} ms`;

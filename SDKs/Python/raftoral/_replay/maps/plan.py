@@ -1,0 +1,108 @@
+"""Packs the items of a map, and records what a replay must find again."""
+
+import dataclasses
+import hashlib
+import itertools
+import math
+from collections.abc import Iterable
+from typing import Any
+
+from ..._errors import Mismatch
+from ..._wire import schema as pb
+from ..._wire import values
+from ..._wire.messages import duration
+from ..._wire.rules import FORMAT_2
+from ..definitions import Definition
+from ..run import Run
+from .messages import Start, item_digest
+
+# The items of a map. Its run holds them and their results in memory.
+ITEM_COUNT_MAX = 250_000
+# The items that a map runs at a time.
+LIMIT_MAX = 1_000
+# A batch has at least this many items, and more if the map would otherwise have over `_BATCH_COUNT` batches.
+BATCH_ITEM_COUNT_MIN = 500
+_BATCH_COUNT = 100
+# An item adds up to 9 events to its batch. The rest is for signals and cancellations.
+_EVENTS_OF_ITEM = 20
+BUNDLE_BYTE_COUNT_MAX = 512 << 10
+# A batch begins no further item once its results have this size.
+RESULT_BYTE_COUNT_MAX = 4 << 20
+_USUAL_LIMITS = pb.GetWorkerLimitsResponse(history_events=51_200, history_bytes=50 << 20, payload_bytes=2 << 20)
+
+
+@dataclasses.dataclass
+class Plan:
+    id: str
+    # The starts of the items, encoded: what all share, and what each adds.
+    template: bytes
+    entries: list[bytes]
+    # Those of the inputs alone, because options may change while the map runs.
+    byte_counts: list[int]
+    record: dict[str, Any]
+
+
+def limits_of(run: Run) -> pb.GetWorkerLimitsResponse:
+    """The replay of an export has no client."""
+    return client.limits if (client := getattr(run.host, "client", None)) else _USUAL_LIMITS
+
+
+def _check(run: Run, function: Definition, items: object, limit: object) -> None:
+    if not hasattr(function, "_start_fields"):
+        run.refuse("ctx.map runs a durable function for each item: declare one with @app.function, and call ctx.step there")
+    if unfit := function._options.keys() & {"id", "reuse", "delay", "signal"}:
+        run.refuse(f"the function of a map cannot have the option {min(unfit)}: remove it")
+    if type(limit) is not int or not 1 <= limit <= LIMIT_MAX:
+        run.refuse(f"the limit of a map is {limit!r}, and must be a whole number from 1 to {LIMIT_MAX}")
+    if isinstance(items, set | frozenset):
+        run.refuse("a set has another order in each process: give ctx.map sorted(items)")
+
+
+def plan_map(run: Run, function: Definition, items: Iterable[object], limit: int) -> Plan:
+    _check(run, function, items, limit)
+    listed = list(itertools.islice(items, ITEM_COUNT_MAX + 1))
+    if len(listed) > ITEM_COUNT_MAX:
+        run.refuse(f"a map may have {ITEM_COUNT_MAX} items: let each item stand for a page of the work")
+    name, map_id = function.name, run.next_id(f"map {function.name}")
+    template = Start(
+        workflow_id=f"{name}-{run.key(map_id)}", header=run.header_for(map_id, not function._is_remote),
+        workflow_task_timeout=duration(function._app._lease), **function._start_fields(),
+    )  # fmt: skip
+    plan = Plan(map_id, template.SerializeToString(), [], [], {})
+    # A reset can change a run's format, but must not change its keys.
+    rules = run.rules if run.rules.format > 1 else FORMAT_2
+    occurrences, whole = run.maps.occurrences, hashlib.sha256()
+    for index, item in enumerate(listed):
+        packed = run.stored(rules.pack_arguments, function._parameters, (item,), {}, what=f"the item of {name}#{index}")
+        whole.update(digest := item_digest(name, packed))
+        count = occurrences[digest] = occurrences.get(digest, 0) + 1
+        entry = Start(input=packed, control=str(count) if count > 1 else "")
+        plan.entries.append(entry.SerializeToString())
+        plan.byte_counts.append(packed.ByteSize())
+    plan.record = _record(run, map_id, len(listed), whole.hexdigest(), limit)
+    return plan
+
+
+def _record(run: Run, map_id: str, count: int, digest: str, limit: int) -> dict[str, Any]:
+    """The limit and the sizes decide where batches begin, so a map keeps those with which it began."""
+    if (pinned := run.pinned(map_id)) is not None:
+        record: dict[str, Any] = values.take(pinned)
+        if record["digest"] != digest:
+            message = (
+                f"[TMPRL1100] Event {run.pin_event_ids[map_id]} records {map_id} with {record['count']} items, but the function "
+                f"now gives it {count} that differ in a value or in their order. Restore the former code, or guard the change "
+                "with ctx.patched. Read the items in a step, so that each replay gets the same"
+            )
+            run.stall(Mismatch(message))
+        return record
+    if run.is_replaying and run.rules.is_strict:
+        run.refuse(f"the run has passed {map_id} without it: restore the former code, or guard the change with ctx.patched")
+    limits = limits_of(run)
+    size = min(max(BATCH_ITEM_COUNT_MIN, math.ceil(count / _BATCH_COUNT)), max(limits.history_events // _EVENTS_OF_ITEM, 1))
+    record = {
+        "count": count, "digest": digest, "limit": limit, "size": size,
+        "bundleBytes": min(BUNDLE_BYTE_COUNT_MAX, limits.payload_bytes // 4, limits.history_bytes // 16),
+        "resultBytes": min(RESULT_BYTE_COUNT_MAX, limits.history_bytes // 12),
+    }  # fmt: skip
+    run.pin(map_id, values.pack(record).payloads[0])
+    return record

@@ -1,0 +1,137 @@
+// A map in the run that has called it: it divides the items and the slots among batches, and collects the results.
+
+import { duration } from "../../wire/durations";
+import { failureOf } from "../../wire/failures";
+import type { Payloads } from "../../wire/schema";
+import { uuid5 } from "../ids";
+import type { Run } from "../run";
+import { bundle, fittingCount, MAP_FORMAT, MAP_NAME, type Results, unbundle } from "./messages";
+import { limitsOf, type Plan } from "./plan";
+import { Member, Window } from "./window";
+
+// No batch begins beyond this part of a history's bytes. Results cannot be held back, and a server terminates a run at its limit.
+const HISTORY_SHARE_MAX = 0.75;
+
+interface Batch {
+  first: number;
+  count: number;
+  slotCount: number;
+  workflowId: string;
+  runId: string;
+  /** It begins no further item. */
+  isDraining?: boolean;
+}
+
+export class Batches extends Window {
+  protected readonly results: unknown[] = Array.from({ length: this.plan.count });
+  private size = this.plan.size;
+  /** The ranges of items that no batch has, in order. */
+  private readonly waiting = this.plan.count ? [{ first: 0, end: this.plan.count }] : [];
+  private readonly batches = new Map<number, Batch>();
+
+  constructor(
+    run: Run,
+    private readonly plan: Plan,
+  ) {
+    super(run, plan.id);
+  }
+
+  protected fill(): void {
+    let freeCount = this.plan.limit;
+    for (const batch of this.batches.values()) {
+      const report = this.run.ownMaps().reports.get(batch.runId);
+      if (report) {
+        this.drain(batch, report.begun);
+        batch.slotCount = Math.min(batch.slotCount, report.running);
+      }
+      freeCount -= batch.slotCount;
+    }
+    for (const batch of this.batches.values()) {
+      const addedCount = batch.isDraining ? 0 : Math.min(freeCount, batch.count - batch.slotCount);
+      freeCount -= addedCount;
+      if (!addedCount || !batch.runId) continue;
+      batch.slotCount += addedCount;
+      this.send(batch.workflowId, bundle({ slots: batch.slotCount }));
+    }
+    while (freeCount && this.waiting.length) freeCount -= this.begin(freeCount);
+  }
+
+  /** Large results end a batch early. The next ones are then smaller, so that few items travel twice. */
+  private drain(batch: Batch, begunCount: number): void {
+    if (begunCount < batch.count) {
+      this.waiting.push({ first: batch.first + begunCount, end: batch.first + batch.count });
+      this.waiting.sort((one, other) => one.first - other.first);
+      batch.count = begunCount;
+      this.size = begunCount;
+    } else if (!batch.isDraining) {
+      this.size = Math.min(2 * this.size, this.plan.size);
+    }
+    batch.isDraining = true;
+  }
+
+  /** Returns the number of slots that the new batch has taken. */
+  private begin(freeCount: number): number {
+    const { run, plan } = this;
+    const { bundleBytes, resultBytes } = plan;
+    const [{ first, end }] = this.waiting.splice(0, 1);
+    const count = fittingCount(plan.byteCounts.slice(first, Math.min(end, first + this.size)), bundleBytes);
+    if (first + count < end) this.waiting.unshift({ first: first + count, end });
+    const slots = Math.min(freeCount, count);
+    const workflowId = `map-${uuid5(run.originalId, this.id)}-from-${first}`;
+    this.batches.set(first, { first, count, slotCount: slots, workflowId, runId: "" });
+    const common = { format: MAP_FORMAT, parent: run.workflowId, keys: run.originalId, bundleBytes, resultBytes };
+    const entries = plan.entries.slice(first, first + count).map((entry) => ({ data: Buffer.from(entry, "latin1") }));
+    const data = bundle({ ...common, first, slots, isOnly: count === plan.count }, [{ data: plan.template }, ...entries]);
+    const name = `${this.id} items ${first} to ${first + count - 1}`;
+    const input = run.store([data], `the input of ${name}`);
+    const header = run.headerFor(name);
+    run.markFormat(header, input);
+    new Member(this, name, first, {
+      workflowId,
+      input,
+      header,
+      workflowType: { name: MAP_NAME },
+      taskQueue: { name: run.queue },
+      workflowTaskTimeout: duration(run.host.app.lease),
+    });
+    return slots;
+  }
+
+  noteStart(member: Member, runId: string): void {
+    (this.batches.get(member.first) as Batch).runId = runId;
+    this.advance();
+  }
+
+  checkRoom(): void {
+    const { byteCount } = this.run.room;
+    if (byteCount <= HISTORY_SHARE_MAX * limitsOf(this.run).historyBytes) return;
+    if (![...this.parts].some((part) => part instanceof Member && !part.eventId)) return;
+    this.run.refuse(
+      `the history has ${byteCount} bytes, which is too near its limit for more results of ${this.id}: ` +
+        "raise that with 'raftoral namespace update --max-history-bytes', or give the workers a store",
+    );
+  }
+
+  take(first: number, result: Payloads): void {
+    const run: Run = this.run;
+    const batch = this.batches.get(first) as Batch;
+    const [head, payloads] = unbundle<Results>(result.payloads[0].data);
+    const stored = run.ownMaps().addResults(head, payloads);
+    run.ownMaps().results.delete(head.run);
+    this.batches.delete(first);
+    this.drain(batch, head.first + payloads.length);
+    for (let index = 0; index < batch.count; index++) {
+      const payload = stored.get(index);
+      if (!payload) run.refuse(`a reset has dropped the signals with results of ${this.id}: reset the run to before the map`);
+      this.results[first + index] = run.rules.take(payload);
+    }
+  }
+
+  end(value?: unknown, error?: unknown): void {
+    if (error instanceof Error) {
+      const item = failureOf(error).cause?.childWorkflowExecutionFailureInfo?.workflowExecution?.workflowId;
+      if (item) error.stack += `\nThe item is the run ${item}`;
+    }
+    super.end(value, error);
+  }
+}

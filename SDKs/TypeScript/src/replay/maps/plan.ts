@@ -1,0 +1,116 @@
+// Packs the items of a map, and records what a replay must find again.
+
+import { createHash } from "node:crypto";
+import { Mismatch } from "../../errors";
+import { FORMAT_HEADER } from "../../wire/names";
+import { encode } from "../../wire/protobuf";
+import { FORMAT_2 } from "../../wire/rules";
+import { checkNames } from "../../wire/settings";
+import { put, sizeOf, take } from "../../wire/values";
+import type { Limits, Startable } from "../host";
+import { uuid5 } from "../ids";
+import type { Run } from "../run";
+import { itemDigest, START, type Start } from "./messages";
+
+// The items of a map. Its run holds them and their results in memory.
+const ITEM_COUNT_MAX = 250_000;
+// The items that a map runs at a time.
+const LIMIT_MAX = 1_000;
+// A batch has at least this many items, and more if the map would otherwise have over `BATCH_COUNT` batches.
+const BATCH_ITEM_COUNT_MIN = 500;
+const BATCH_COUNT = 100;
+// An item adds up to 9 events to its batch. The rest is for signals and cancellations.
+const EVENTS_OF_ITEM = 20;
+const BUNDLE_BYTE_COUNT_MAX = 512 << 10;
+// A batch begins no further item once its results have this size.
+const RESULT_BYTE_COUNT_MAX = 4 << 20;
+const USUAL_LIMITS = { historyEvents: 51_200, historyBytes: 50 << 20, payloadBytes: 2 << 20 };
+
+interface MapRecord {
+  count: number;
+  digest: string;
+  limit: number;
+  size: number;
+  bundleBytes: number;
+  resultBytes: number;
+}
+
+export interface Plan extends MapRecord {
+  id: string;
+  /** The starts of the items, encoded: what all share, and what each adds. A string of Latin-1 is smaller than a Buffer. */
+  template: Buffer;
+  entries: string[];
+  /** Those of the inputs alone, because options may change while the map runs. */
+  byteCounts: number[];
+}
+
+export function limitsOf(run: Run): Limits {
+  return run.host.client?.limits ?? USUAL_LIMITS;
+}
+
+function checkedItems(run: Run, fn: Startable, items: Iterable<unknown>, limit: number): unknown[] {
+  const unfit = (["id", "reuse", "delay", "signal"] as const).find((name) => fn.chosen[name] !== undefined);
+  if (unfit) run.refuse(`the function of a map cannot have the option ${unfit}: remove it`);
+  if (!Number.isInteger(limit) || limit < 1 || limit > LIMIT_MAX)
+    run.refuse(`the limit of a map is ${limit}, and must be a whole number from 1 to ${LIMIT_MAX}`);
+  const listed: unknown[] = [];
+  for (const item of items) {
+    if (listed.push(item) > ITEM_COUNT_MAX)
+      run.refuse(`a map may have ${ITEM_COUNT_MAX} items: let each item stand for a page of the work`);
+  }
+  return listed;
+}
+
+export function planMap(run: Run, fn: Startable, items: Iterable<unknown>, options: { limit: number }): Plan {
+  const listed = checkedItems(run, fn, items, options?.limit);
+  checkNames(options, ["limit"]);
+  const id = run.nextId(`map ${fn.name}`);
+  const header = run.headerFor(id);
+  if (fn.body) header.fields[FORMAT_HEADER] = put(true);
+  const template = encode(START, { ...fn.startFields(`${fn.name}-${uuid5(run.originalId, id)}`), header });
+  const { occurrences } = run.ownMaps();
+  const whole = createHash("sha256");
+  const byteCounts: number[] = [];
+  const entries = listed.map((item, index) => {
+    // A reset can change a run's format, but must not change its keys.
+    const input = run.store([item], `the item of ${fn.name}#${index}`, run.rules.format > 1 ? run.rules : FORMAT_2);
+    const digest = itemDigest(fn.name, input);
+    const count = (occurrences.get(digest) ?? 0) + 1;
+    occurrences.set(digest, count);
+    whole.update(digest, "hex");
+    byteCounts.push(sizeOf(input));
+    const entry: Start = { input, control: count > 1 ? String(count) : "" };
+    return encode(START, entry).toString("latin1");
+  });
+  return { ...recordOf(run, id, listed.length, whole.digest("hex"), options.limit), id, template, entries, byteCounts };
+}
+
+/** The limit and the sizes decide where batches begin, so a map keeps those with which it began. */
+function recordOf(run: Run, id: string, count: number, digest: string, limit: number): MapRecord {
+  const pinned = run.pinned(id);
+  if (pinned) {
+    const record = take(pinned) as MapRecord;
+    if (record.digest === digest) return record;
+    const error = new Mismatch(
+      `[TMPRL1100] Event ${run.pinEventIds?.get(id)} records ${id} with ${record.count} items, but the function now gives it ` +
+        `${count} that differ in a value or in their order. Restore the former code, or guard the change with ctx.patched. ` +
+        "Read the items in a step, so that each replay gets the same",
+    );
+    run.stall(error);
+    throw error;
+  }
+  if (run.isReplaying && run.rules.isStrict)
+    run.refuse(`the run has passed ${id} without it: restore the former code, or guard the change with ctx.patched`);
+  const { historyEvents, historyBytes, payloadBytes } = limitsOf(run);
+  const wantedSize = Math.max(BATCH_ITEM_COUNT_MIN, Math.ceil(count / BATCH_COUNT));
+  const record = {
+    count,
+    digest,
+    limit,
+    size: Math.min(wantedSize, Math.max(Math.floor(historyEvents / EVENTS_OF_ITEM), 1)),
+    bundleBytes: Math.floor(Math.min(BUNDLE_BYTE_COUNT_MAX, payloadBytes / 4, historyBytes / 16)),
+    resultBytes: Math.floor(Math.min(RESULT_BYTE_COUNT_MAX, historyBytes / 12)),
+  };
+  run.pin(id, put(record));
+  return record;
+}

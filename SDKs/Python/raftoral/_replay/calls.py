@@ -108,12 +108,19 @@ class Calls:
         return run.convert(run.rules.unpack, await (saga.perform(activity) if saga else activity), Any, f"the result of {name}")
 
 
+def child_key(run: Run, function: Definition, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str | None:
+    """A child without a key of its own works for its parent's customer."""
+    key = run.convert(function._key_of, args, kwargs)
+    return run.flow_key if key is None and not function._is_remote and "fairness_key" not in function._options else key
+
+
 def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: dict[str, Any], is_awaited: bool) -> Child:
     run.check_access()
     options = function._options
     if unfit := options.keys() & {"delay", "signal"}:
         run.refuse(f"a child cannot have the option {min(unfit)}: sleep before it, or send the signal after its start")
     packed = run.stored(run.rules.pack_arguments, function._parameters, args, kwargs, what=f"the input of {function.name}")
+    key = child_key(run, function, args, kwargs)
     current_task(run).drop_undos()
     keys_name = run.next_id(f"keys {function.name} {options.get('id', '')} {digest(function._parameters, args, kwargs, packed)}")
     header = run.header_for(keys_name, not function._is_remote and (function._app._is_strict or has_notes(packed)))
@@ -128,7 +135,7 @@ def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: d
         "start_child_workflow_execution", workflow_id=child.workflow_id, input=packed, control=child.id, header=header,
         parent_close_policy=pb.PARENT_CLOSE_POLICY_REQUEST_CANCEL if is_awaited else pb.PARENT_CLOSE_POLICY_ABANDON,
         workflow_id_reuse_policy=reuse_policy,
-        workflow_task_timeout=duration(function._app._lease), **function._start_fields(),
+        workflow_task_timeout=duration(function._app._lease), **function._start_fields(key),
     )  # fmt: skip
     if run.host.observer:
         run.host.observer(run, child.id, (child.workflow_id, args, kwargs))

@@ -15,6 +15,7 @@ from .ids import well_formed
 from .maps.messages import MAP_NAME
 from .operations import CancelRequest, Child, Step
 from .order import Order
+from .raised import step_error
 from .run import Run
 from .signals import Signal
 from .state import Operation, changed
@@ -138,7 +139,7 @@ def _step_failed(run: Run, event: _StepEnd, _: int) -> None:
             "Fix that, and reset the workflow to before the step"
         )
     failure = pb.Failure(message=f"step {step.id} failed", cause=cause, activity_failure_info=info)
-    step.end(error=error_of(StepFailed, step.id, failure, run.rules))
+    step.end(error=step_error(step, failure))
 
 
 def _withdrawn(run: Run, operation: Operation | None, event_id: int) -> None:

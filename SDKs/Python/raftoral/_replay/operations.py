@@ -83,6 +83,9 @@ class Activity(Operation):
         added.MergeFromString(_schedule(self.name, self.options, self.run.queue, lease, self.on_max_attempts, is_timed_by_worker))
         attributes = added.schedule_activity_task_command_attributes
         attributes.activity_id = self.id
+        # A step with a fairness key is never eager, so only those in other queues get one.
+        if self.run.flow_key and self.options.queue:
+            attributes.priority.fairness_key = self.run.flow_key
         if self.run.header:
             attributes.header.CopyFrom(self.run.header)
         return attributes

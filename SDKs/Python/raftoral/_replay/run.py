@@ -13,6 +13,7 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import KEYS_HEADER, SIGNALS_HEADER, TRACE_HEADER
 from .._wire.failures import failure_of
+from .._wire.flow_keys import key_attribute, stored_key
 from .._wire.messages import command
 from .._wire.names import FORMAT_HEADER
 from .._wire.rules import has_notes
@@ -34,7 +35,7 @@ from .wakeups import LostWakeups, Wakeup, describe
 
 
 class ContinueAsNew(BaseException):
-    """Carries the arguments of the next run, and their digest."""
+    """Carries the arguments of the next run, their digest, and their key."""
 
 
 class Run(RunState):
@@ -86,6 +87,8 @@ class Run(RunState):
     def start(self, started: pb.WorkflowExecutionStartedEventAttributes, make_context: Callable[["Run"], object]) -> None:
         self.original_id, self.queue = started.original_execution_run_id, started.task_queue.name
         self.first_run_id = self.original_id
+        if started.HasField("search_attributes"):
+            self.flow_key = stored_key(started.search_attributes)
         if fields := started.header.fields:
             if TRACE_HEADER in fields:
                 self.header = pb.Header(fields={TRACE_HEADER: fields[TRACE_HEADER]})
@@ -106,8 +109,8 @@ class Run(RunState):
             if self.rules.is_strict:
                 raise
         what = f"the input of {function.name}"
-        arguments = variables.run(self.rules.unpack_arguments, function._parameters, started.input, what, self, "input")
-        self.main = self.create_task(function._body(make_context(self), *arguments), context=variables)
+        args, kwargs = variables.run(self.rules.unpack_call, function._parameters, started.input, what, self, "input")
+        self.main = self.create_task(function._body(make_context(self), *args, **kwargs), context=variables)
 
     def settle(self) -> None:
         self.was_woken_from_outside = False
@@ -214,7 +217,7 @@ class Run(RunState):
             closing = command("fail_workflow_execution", failure=failure_of(failed, self.rules))
         return closing if self.is_over() else None
 
-    def continuation(self, arguments: pb.Payloads, digest: str) -> pb.Command:
+    def continuation(self, arguments: pb.Payloads, digest: str, key: str | None = None) -> pb.Command:
         # A request to cancel does not pass to the next run.
         if self.is_cancel_requested:
             return command("cancel_workflow_execution")
@@ -227,7 +230,8 @@ class Run(RunState):
             carried.payloads.extend((packed if packed.payloads else values.pack(None)).payloads[0] for _, packed in unread)
             self.host.check_payload(carried, "the list of unread signals")
             values.put(carried.SerializeToString(), header.fields[SIGNALS_HEADER])
-        attributes = {"indexed_fields": self.attributes} if self.attributes else None
+        fields = self.attributes | key_attribute(self.flow_key if key is None else key)
+        attributes = {"indexed_fields": fields} if fields else None
         return command(
             "continue_as_new_workflow_execution", input=arguments, header=header, search_attributes=attributes, memo=self.memo
         )

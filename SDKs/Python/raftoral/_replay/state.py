@@ -58,6 +58,8 @@ class RunState(RunLoop):
     queue: str
     rules = FORMAT_1
     header: pb.Header | None = None
+    # What limits count it by. Its start has stored it.
+    flow_key: str | None = None
     # The progress, which the next run inherits.
     memo: pb.Memo | None = None
     is_replaying = False

@@ -170,9 +170,10 @@ export class RunContext implements Context {
     const header = run.headerFor(run.nextId(`keys ${fn.name} ${fn.chosen.id ?? ""} ${digest(input)}`));
     if (fn.body) run.markFormat(header, input);
     const parentClosePolicy = isAwaited ? ParentClosePolicy.REQUEST_CANCEL : ParentClosePolicy.ABANDON;
+    const fields = fn.startFields(id, input, reuse, run.childKey(fn, args));
     const child = new Child(run, control, {
       commandType: CommandType.START_CHILD_WORKFLOW_EXECUTION,
-      startChildWorkflowExecutionCommandAttributes: { ...fn.startFields(id, input, reuse), control, header, parentClosePolicy },
+      startChildWorkflowExecutionCommandAttributes: { ...fields, control, header, parentClosePolicy },
     });
     return Object.assign(child, { isAwaited, inputByteCount: sizeOf(input) }).promise;
   }
@@ -324,6 +325,7 @@ export class RunContext implements Context {
     const run = this.#run;
     if (run.updates?.runningCount)
       run.refuse("the next run would lack what a running update still changes: first await ctx.waitForUpdates()");
+    run.nextKey = run.keyOf(run.host.app.definition(run.name), args);
     run.continuation = run.store(args, "the input of the next run");
     return run.continuation as never;
   }

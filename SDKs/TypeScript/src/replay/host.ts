@@ -11,7 +11,8 @@ export interface Startable {
   readonly body?: (ctx: Context, ...args: unknown[]) => Promise<unknown>;
   readonly declared: { schema?: Schema<unknown> };
   readonly chosen: StartOptions;
-  startFields(workflowId: string, input?: Payloads, mayRepeat?: boolean): Init<StartWorkflowExecutionRequest>;
+  keyOf(args: readonly unknown[]): string | undefined;
+  startFields(workflowId: string, input?: Payloads, mayRepeat?: boolean, key?: string): Init<StartWorkflowExecutionRequest>;
 }
 
 export interface Limits {

@@ -65,6 +65,8 @@ export class Activity extends Operation {
       activityType: { name: storable(name) },
       taskQueue: { name: options.queue ?? run.queue },
       header: run.header,
+      // A step with a fairness key is never eager, so only those in other queues get one.
+      priority: options.queue && run.flowKey ? { fairnessKey: run.flowKey } : undefined,
       input,
       startToCloseTimeout: duration(options.timeout ?? 600_000),
       heartbeatTimeout: lease ? duration(lease) : undefined,

@@ -4,6 +4,7 @@ import { Cancelled, intended, UsageError } from "../errors";
 import type { Context } from "../types";
 import { KEYS_HEADER, SIGNALS_HEADER, TRACE_HEADER } from "../wire/codec";
 import { failureOf } from "../wire/failures";
+import { keyAttribute, storedKey } from "../wire/flow-keys";
 import { FORMAT_HEADER } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import { hasNotes } from "../wire/rules";
@@ -36,6 +37,7 @@ export class Run extends RunState {
   firstRunId = "";
   /** The arguments of the next run. */
   continuation?: api.Payloads;
+  nextKey?: string;
   /** The last event that it has read, apart from those of a workflow task that the server may discard. */
   readId = 0;
   /** Whether a completed workflow task has recorded its rules. */
@@ -55,6 +57,7 @@ export class Run extends RunState {
     this.firstRunId = started.originalExecutionRunId;
     this.name = started.workflowType.name;
     this.queue = started.taskQueue.name;
+    this.flowKey = storedKey(started.searchAttributes);
     if (trace) this.header = { fields: { [TRACE_HEADER]: trace } };
     if (isOwn && carried) this.signals.inherit(carried);
     const args = this.rules.unpackAll(started.input);
@@ -197,7 +200,7 @@ export class Run extends RunState {
         input,
         header,
         memo: this.memo,
-        searchAttributes: { indexedFields: this.attributes },
+        searchAttributes: { indexedFields: { ...this.attributes, ...keyAttribute(this.nextKey ?? this.flowKey) } },
       },
     };
   }

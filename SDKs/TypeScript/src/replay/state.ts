@@ -7,7 +7,7 @@ import type { Init } from "../wire/protobuf";
 import { FORMAT_1, notesOf, PIN_MARKER, type Pins } from "../wire/rules";
 import type * as api from "../wire/schema";
 import { pack, sizeOf } from "../wire/values";
-import type { Host } from "./host";
+import type { Host, Startable } from "./host";
 import { type StepID, StepIDs } from "./ids";
 import { isIsolated } from "./isolation";
 import { followJoins } from "./joins";
@@ -28,6 +28,8 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   name = "";
   queue = "";
   header?: api.Header;
+  /** What limits count it by. Its start has stored it. */
+  flowKey?: string;
   /** The progress, which the next run inherits. */
   memo?: api.Memo;
   /** The history format and the strictness with which the run began. */
@@ -142,6 +144,21 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
       return this.host.checked(rules.pack(values, what, this.logger), what);
     } catch (error) {
       if (this.rules.format > 1) this.stall(error);
+      throw error;
+    }
+  }
+
+  /** A child without a key of its own works for its parent's customer. */
+  childKey(fn: Startable, args: readonly unknown[]): string | undefined {
+    return this.keyOf(fn, args) ?? (fn.body && !fn.chosen.fairnessKey ? this.flowKey : undefined);
+  }
+
+  /** Code that caught the error of a changed key function would skip a child that it has started before. */
+  keyOf(fn: Startable, args: readonly unknown[]): string | undefined {
+    try {
+      return fn.keyOf(args);
+    } catch (error) {
+      this.stall(error);
       throw error;
     }
   }

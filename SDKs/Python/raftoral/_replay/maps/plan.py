@@ -10,8 +10,10 @@ from typing import Any
 from ..._errors import Mismatch
 from ..._wire import schema as pb
 from ..._wire import values
+from ..._wire.flow_keys import key_attribute
 from ..._wire.messages import duration
 from ..._wire.rules import FORMAT_2
+from ..calls import child_key
 from ..definitions import Definition
 from ..run import Run
 from .messages import Start, item_digest
@@ -76,7 +78,9 @@ def plan_map(run: Run, function: Definition, items: Iterable[object], limit: int
         packed = run.stored(rules.pack_arguments, function._parameters, (item,), {}, what=f"the item of {name}#{index}")
         whole.update(digest := item_digest(name, packed))
         count = occurrences[digest] = occurrences.get(digest, 0) + 1
-        entry = Start(input=packed, control=str(count) if count > 1 else "")
+        key = child_key(run, function, (item,), {})
+        attributes = None if key is None else {"indexed_fields": key_attribute(key)}
+        entry = Start(input=packed, control=str(count) if count > 1 else "", search_attributes=attributes)
         plan.entries.append(entry.SerializeToString())
         plan.byte_counts.append(packed.ByteSize())
     plan.record = _record(run, map_id, len(listed), whole.hexdigest(), limit)

@@ -2,6 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { Mismatch } from "../../errors";
+import { keyAttribute } from "../../wire/flow-keys";
 import { FORMAT_HEADER } from "../../wire/names";
 import { encode } from "../../wire/protobuf";
 import { FORMAT_2 } from "../../wire/rules";
@@ -80,6 +81,8 @@ export function planMap(run: Run, fn: Startable, items: Iterable<unknown>, optio
     whole.update(digest, "hex");
     byteCounts.push(sizeOf(input));
     const entry: Start = { input, control: count > 1 ? String(count) : "" };
+    const key = run.childKey(fn, [item]);
+    if (key !== undefined) entry.searchAttributes = { indexedFields: keyAttribute(key) };
     return encode(START, entry).toString("latin1");
   });
   return { ...recordOf(run, id, listed.length, whole.digest("hex"), options.limit), id, template, entries, byteCounts };

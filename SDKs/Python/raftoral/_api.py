@@ -1,8 +1,11 @@
 """The public names of the SDK."""
 
 from ._app import App, Function
-from ._client.blocking import BlockingClient, BlockingHandle
+from ._client.blocking import BlockingClient, BlockingHandle, BlockingScheduleHandle
+from ._client.descriptions import RunDescription, StepInfo, WaitInfo
 from ._client.handle import Handle
+from ._client.lists import RunInfo, Status
+from ._client.schedule_handle import ScheduleHandle
 from ._client.streams import Chunk
 from ._errors import CallError, Failed, RunFailed, StepFailed, TimedOut, UsageError
 from ._replay.context import Context
@@ -10,6 +13,7 @@ from ._wire.codec import Codec, Payload
 from ._worker.attempt import Attempt, attempt
 
 __all__ = [
-    "App", "Attempt", "BlockingClient", "BlockingHandle", "CallError", "Chunk", "Codec", "Context", "Failed", "Function",
-    "Handle", "Payload", "RunFailed", "StepFailed", "TimedOut", "UsageError", "attempt",
+    "App", "Attempt", "BlockingClient", "BlockingHandle", "BlockingScheduleHandle", "CallError", "Chunk", "Codec", "Context",
+    "Failed", "Function", "Handle", "Payload", "RunDescription", "RunFailed", "RunInfo", "ScheduleHandle", "Status",
+    "StepFailed", "StepInfo", "TimedOut", "UsageError", "WaitInfo", "attempt",
 ]  # fmt: skip

@@ -3,4 +3,5 @@
 export { App, signal } from "./app";
 export { CallError, Cancelled, Failed, RunFailed, StepFailed, TimedOut, UsageError } from "./errors";
 export * from "./options";
+export * from "./runs";
 export * from "./types";

@@ -1,6 +1,7 @@
 // What functions, steps and callers can do.
 
 import type { Attempt, Duration, Logger, Schema, Signal, StartOptions, StepOptions } from "./options";
+import type { PageOptions, RunDescription, RunFilter, RunInfo, RunPage, ScheduleHandle, Status } from "./runs";
 import type { Carried, Stored } from "./stored";
 
 export type { Attempt, Signal, Stored };
@@ -126,9 +127,19 @@ export interface DurableFunction<A extends unknown[], R> {
   start(...args: A): Promise<Handle<R>>;
   /** Returns a handle for the run with this id, which any process may have started. Does not check that it exists. */
   handle(id: string): Handle<R>;
+  /** Yields the newest run of each id: open runs first, and the latest first. */
+  list(filter?: RunFilter): AsyncIterableIterator<RunInfo>;
+  /** Returns one page of `list`. */
+  page(options?: PageOptions): Promise<RunPage>;
+  count(filter?: RunFilter): Promise<number>;
+  /**
+   * Starts runs with these arguments by a cron expression or at an interval: `report.schedule("ada", "0 9 * * *", "ada")`.
+   * It replaces a schedule with this id, but keeps its pause. Throws `UsageError` if that belongs to another function.
+   */
+  schedule(id: string, when: string | number, ...args: A): Promise<ScheduleHandle>;
+  /** Returns a handle for the schedule with this id. Does not check that it exists. */
+  scheduleHandle(id: string): ScheduleHandle;
 }
-
-export type Status = "running" | "completed" | "failed" | "cancelled" | "terminated" | "timed out" | "paused";
 
 export interface Chunk {
   /** `restart`: drop the step's earlier values. `truncated`: further ones are left out. */
@@ -145,6 +156,20 @@ export interface Handle<R> {
   /** Waits for the run's result. Throws `RunFailed` if the run ends without one. */
   result(options?: { signal?: AbortSignal }): Promise<R>;
   status(): Promise<Status>;
+  /** Returns the last value of `Context.setProgress`. It needs no worker. */
+  progress<T = unknown>(): Promise<T | undefined>;
+  /** Returns the run with its steps, and why it waits. It reads the whole history, and needs no worker. */
+  describe(): Promise<RunDescription>;
+  /**
+   * Gives a paused step all its attempts again, with the same idempotency key. `pause` comes from `describe`.
+   * A repetition does nothing. Throws `CallError` with `NOT_FOUND` if the pause has ended in another way, and `UsageError` if
+   * the step is "in doubt" and `evenIfActed` is not set.
+   */
+  retryStep(pause: string, options?: { evenIfActed?: boolean }): Promise<void>;
+  /** Like `retryStep`, but the function gets `result` from the step. A result that does not fit its schema stalls the run. */
+  completeStep(pause: string, result: unknown): Promise<void>;
+  /** Like `retryStep`, but the function gets the step's last failure as `StepFailed`, and a saga compensates. */
+  failStep(pause: string, options?: { evenIfActed?: boolean }): Promise<void>;
   signal<S extends Signal<unknown> | string>(signal: S, ...value: SignalValue<S>): Promise<void>;
   query<T = unknown>(name: string, args?: unknown[]): Promise<T>;
   /** Runs the handler once for each `id`. Throws `RunFailed` if that rejects the update or fails. */

@@ -5,14 +5,19 @@ import contextlib
 import os
 import threading
 from collections.abc import Awaitable, Callable, Iterator
+from datetime import timedelta
 from typing import Any, Generic, ParamSpec, Protocol, Self, TypeVar
 
 from .._replay.internals import running_loop
 from .._replay.loop import IO_REMEDY, RunLoop
+from .._wire.attributes import Attributes
 from .._wire.messages import Duration, seconds
 from .client import Client
+from .descriptions import RunDescription
 from .functions import Target
-from .handle import Handle, Status
+from .handle import Handle
+from .lists import PAGE_RUN_COUNT_MAX, Page, RunInfo, Selection, Status
+from .schedule_handle import ScheduleHandle, set_schedule
 from .loops import LoopThread, start_loop
 from .starts import pack_input, start
 from .streams import Chunk
@@ -102,6 +107,35 @@ class BlockingClient:
     def handle(self, function: Startable[..., R], id: str) -> "BlockingHandle[R]":
         return BlockingHandle(self, function, id, "")
 
+    def list(self, function: Startable[..., Any], *, status: Status | None = None, where: Attributes | None = None) -> Iterator[RunInfo]:
+        cursor = None
+        while True:
+            runs, cursor = self.page(function, status=status, where=where, size=PAGE_RUN_COUNT_MAX, after=cursor)
+            yield from runs
+            if not cursor:
+                return
+
+    def page(
+        self, function: Startable[..., Any], *, status: Status | None = None, where: Attributes | None = None, size: int = 50,
+        after: str | None = None,
+    ) -> Page:  # fmt: skip
+        thread = self._thread
+        return thread.run(Selection(thread.client, function, status, where).page(size, after))
+
+    def count(self, function: Startable[..., Any], *, status: Status | None = None, where: Attributes | None = None) -> int:
+        thread = self._thread
+        return thread.run(Selection(thread.client, function, status, where).count())
+
+    def schedule(
+        self, function: Startable[P, Any], id: str, when: str | timedelta, /, *args: P.args, **kwargs: P.kwargs
+    ) -> "BlockingScheduleHandle":
+        thread = self._thread
+        thread.run(set_schedule(thread.client, function, id, when, pack_input(function, args, kwargs)))
+        return self.schedule_handle(function, id)
+
+    def schedule_handle(self, function: Startable[..., Any], id: str) -> "BlockingScheduleHandle":
+        return BlockingScheduleHandle(self, function, id)
+
     def close(self) -> None:
         if thread := self._threads.pop(os.getpid(), None):
             thread.close()
@@ -130,6 +164,21 @@ class BlockingHandle(Generic[R]):
     def status(self) -> Status:
         return self._client._thread.run(self._handle.status())
 
+    def progress(self) -> Any:
+        return self._client._thread.run(self._handle.progress())
+
+    def describe(self) -> RunDescription:
+        return self._client._thread.run(self._handle.describe())
+
+    def retry_step(self, pause: str, *, even_if_acted: bool = False) -> None:
+        self._client._thread.run(self._handle.retry_step(pause, even_if_acted=even_if_acted))
+
+    def complete_step(self, pause: str, result: object) -> None:
+        self._client._thread.run(self._handle.complete_step(pause, result))
+
+    def fail_step(self, pause: str, *, even_if_acted: bool = False) -> None:
+        self._client._thread.run(self._handle.fail_step(pause, even_if_acted=even_if_acted))
+
     def signal(self, name: str, value: object = None) -> None:
         self._client._thread.run(self._handle.signal(name, value))
 
@@ -149,3 +198,26 @@ class BlockingHandle(Generic[R]):
         chunks = self._handle.stream(after=after)
         while chunk := self._client._thread.run(anext(chunks, None)):
             yield chunk
+
+
+class BlockingScheduleHandle:
+    """The methods of `ScheduleHandle`, without `await`."""
+
+    def __init__(self, client: BlockingClient, function: Target, id: str) -> None:
+        self.id, self._client, self._function = id, client, function
+
+    @property
+    def _handle(self) -> ScheduleHandle:
+        return ScheduleHandle(self._function, self.id, self._client._thread.client)
+
+    def pause(self) -> None:
+        self._client._thread.run(self._handle.pause())
+
+    def resume(self) -> None:
+        self._client._thread.run(self._handle.resume())
+
+    def trigger(self) -> None:
+        self._client._thread.run(self._handle.trigger())
+
+    def delete(self) -> None:
+        self._client._thread.run(self._handle.delete())

@@ -14,6 +14,7 @@ from .client import Client
 from .functions import Target, is_own
 from .handle import client_of
 from .schedules import ambiguity_of, spec_of
+from .starts import Input
 from .writes import REPEAT, Write
 
 # How often one call tries to replace a schedule that others change at the same time.
@@ -44,15 +45,13 @@ def _check(function: Target, id: str, when: str | timedelta) -> None:
         raise UsageError(ambiguity)
 
 
-async def set_schedule(
-    client: Client, function: Target, id: str, when: str | timedelta, arguments: pb.Payloads, key: str | None
-) -> "ScheduleHandle":
+async def set_schedule(client: Client, function: Target, id: str, when: str | timedelta, given: Input) -> "ScheduleHandle":
     """A schedule that exists keeps its pause and its policies."""
     _check(function, id, when)
     action = pb.NewWorkflowExecutionInfo(
-        workflow_id=id, input=arguments, workflow_task_timeout=duration(function._app._lease), **function._start_fields(key)
+        workflow_id=id, input=given.arguments, workflow_task_timeout=duration(function._app._lease), **function._start_fields(given.key)
     )
-    if is_own(function) and (function._app._is_strict or has_notes(arguments)):
+    if is_own(function) and (function._app._is_strict or has_notes(given.arguments)):
         values.put(None, action.header.fields[FORMAT_HEADER])
     await function._app._limits.declare(client)
     with Write("the change of", id, REPEAT, "schedule"):

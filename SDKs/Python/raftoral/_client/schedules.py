@@ -57,11 +57,13 @@ async def _check_schedule(client: Client, schedule_id: str, declared: pb.Payload
 async def _declare(client: Client, function: Target, when: str | timedelta) -> None:
     """An operator's changes stay until the declaration changes, and a pause stays even then."""
     app, schedule_id = function._app, f"{function._app.queue}/{function.name}"
+    key = function._key_of((), {})
+    text = str(when) if key is None else f"{when} for {key}"
     # Strictness is part of the declaration, so a rollback to 0.5.0 removes the header that would keep its workers out.
-    declared = values.pack(f"{when} (strict)" if app._is_strict else str(when)).payloads[0]
+    declared = values.pack(f"{text} (strict)" if app._is_strict else text).payloads[0]
     action = pb.NewWorkflowExecutionInfo(
         workflow_id=schedule_id, workflow_task_timeout=duration(app._lease), memo={"fields": {"schedule": declared}},
-        **function._start_fields(),
+        **function._start_fields(key),
     )  # fmt: skip
     if app._is_strict:
         values.put(None, action.header.fields[FORMAT_HEADER])

@@ -2,8 +2,8 @@
 
 import { randomUUID } from "node:crypto";
 import { RunFailed, UsageError } from "../errors";
-import type { RunDescription } from "../runs";
-import type { Chunk, Handle, Signal, Status } from "../types";
+import type { RunDescription, Status } from "../runs";
+import type { Chunk, Handle, Signal } from "../types";
 import { ending, errorOf } from "../wire/failures";
 import { has, type Init } from "../wire/protobuf";
 import { FORMAT_2, type Rules, STRICT } from "../wire/rules";

@@ -6,6 +6,7 @@ import { UsageError } from "../errors";
 import type { Duration } from "../options";
 import { PASSING_CODES } from "../wire/channel";
 import { duration } from "../wire/durations";
+import { storedKey } from "../wire/flow-keys";
 import { FORMAT_HEADER } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import type * as api from "../wire/schema";
@@ -58,8 +59,10 @@ export function specOf(when: string | number): Init<api.ScheduleSpec> {
 
 /** An operator's changes stay until the declaration changes, and a pause stays even then. */
 async function declareSchedule(client: Client, { scheduleId, when, start, isStrict }: Declaration): Promise<void> {
+  const key = start.searchAttributes && storedKey(start.searchAttributes as api.SearchAttributes);
+  const text = key === undefined ? String(when) : `${when} for ${key}`;
   // Strictness is part of the declaration, so a rollback to 0.5.0 removes the header that would keep its workers out.
-  const declared = put(isStrict ? `${when} (strict)` : String(when));
+  const declared = put(isStrict ? `${text} (strict)` : text);
   const header = isStrict ? { fields: { [FORMAT_HEADER]: put(undefined) } } : undefined;
   const schedule: Init<api.Schedule> = {
     spec: specOf(when),

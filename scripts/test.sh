@@ -33,10 +33,11 @@ bin=$PWD/.build/test/release
 # The simulator makes many short-lived objects, for which the C library's allocator is slow.
 allocator=libjemalloc.so.2
 
-# The tests need: machines in network namespaces, with links that can be cut; the official client of Go; a browser; packages.
+# The tests need: machines in network namespaces, with links that can be cut; the official client of Go; a browser; packages;
+# a database.
 packages() {
     scripts/deps.sh shellcheck iproute2 nftables golang-go golang-google-grpc-dev chromium eslint node-typescript \
-        dpkg-dev nginx haproxy nghttp2-server zsh fish &&
+        dpkg-dev nginx haproxy nghttp2-server zsh fish postgresql &&
         scripts/venv.sh >/dev/null && scripts/testing/promtool.sh >/dev/null
 }
 

@@ -1,4 +1,4 @@
-"""Deployments that end with their test."""
+"""Deployments that end with their test, and a PostgreSQL for each module."""
 
 import contextlib
 
@@ -12,3 +12,11 @@ def deployment(processes):
 
     with contextlib.ExitStack() as stack:
         yield lambda name, **variables: stack.enter_context(Deployment(processes, name, variables))
+
+
+@pytest.fixture(scope="module")
+def postgres():
+    from applications.postgres import Postgres
+
+    with Postgres() as started:
+        yield started

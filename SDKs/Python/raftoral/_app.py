@@ -105,7 +105,7 @@ class Function(Generic[P, R_co]):
 
         It replaces a schedule with this id, but keeps its pause. Raises `UsageError` if that belongs to another function.
         """
-        return await set_schedule(self._app._connected(), self, id, when, pack_input(self, args, kwargs), self._key_of(args, kwargs))
+        return await set_schedule(self._app._connected(), self, id, when, pack_input(self, args, kwargs))
 
     def schedule_handle(self, id: str) -> ScheduleHandle:
         """Returns a handle for the schedule with this id. Does not check that it exists."""

@@ -1,0 +1,178 @@
+"""One run of an agent within a function: its steps, its approvals, and its end."""
+
+import asyncio
+import collections
+import contextvars
+import functools
+import json
+from collections.abc import Awaitable, Callable, Collection, Sequence
+from typing import Any, TypeVar
+
+from .._errors import Failed, Unstorable
+from .._replay.context import Context
+from .._replay.loop import current_task
+from .._replay.options import CallOptions, step_id
+from .._wire.settings import check_names
+from .._worker.attempt import current
+from .bodies import AgentAttempt
+from .dependencies import Dependencies
+from .options import AgentOptions, ToolCall
+
+R = TypeVar("R")
+
+
+def name_of(function: Any) -> str:
+    return str(getattr(getattr(function, "func", function), "__name__", type(function).__name__))
+
+
+def parsed(arguments: str | dict[str, Any] | None) -> dict[str, Any]:
+    """A model may write anything as the arguments of a call."""
+    try:
+        value = arguments if isinstance(arguments, dict) else json.loads(arguments or "{}")
+    except (ValueError, RecursionError):
+        value = None
+    return value if isinstance(value, dict) else {"INVALID_JSON": arguments}
+
+
+@functools.cache
+def _failing(kind: type) -> type:
+    return type(kind.__name__, (kind, Failed), {"__module__": kind.__module__})
+
+
+def make_failure(error: Exception) -> None:
+    """No deploy mends what a model has answered. So such an error fails the run, and `except` still finds it by its class."""
+    if not isinstance(error, Failed):
+        vars(error).setdefault("message", str(error))
+        vars(error)["type"] = type(error).__name__
+        error.__class__ = _failing(type(error))
+
+
+class AgentRun:
+    def __init__(self, ctx: Context, options: AgentOptions) -> None:
+        self.ctx, self.run, self.options = ctx, ctx._run, options
+        self.run.check_access()
+        self.check_options()
+        # Not the agent's own name, which Pydantic AI may set when the agent first runs outside of a function.
+        name = options.get("name", "agent")
+        self.id, self.has_certain_name = step_id(self.run, f"raftoral/agent {name}", "name" in options)
+        number = self.id.rpartition("#")[2]
+        self.name = name if number == "1" else f"{name}#{number}"
+        self.counts: collections.Counter[str] = collections.Counter()
+        self.caller = current_task(self.run)
+        self.cancel_count = self.caller.cancelling()
+        self.tasks: dict[asyncio.Task[Any], None] = {}
+        self.has_ended = False
+        # The tools, callbacks and hooks that options may name.
+        self.known: set[str] = set()
+        # Whether the calling code belongs to another agent, which runs within one of this one's steps.
+        self.is_nested: Callable[[], bool] = lambda: False
+        # The context variables for steps, if they must not see those of the framework.
+        self.variables: contextvars.Context | None = None
+
+    def check_options(self) -> None:
+        check_names(self.options, AgentOptions)
+        if self.run.rules.format == 1:
+            self.run.refuse("a run that began with release 0.5 cannot run an agent: run it in a child")
+        for options in self.options.get("model_options", {}), *self.options.get("tool_options", {}).values():
+            self.ctx.options(**options)
+            if unfit := options.keys() & {"name", "undo"}:
+                self.run.refuse(f"an agent's step has no option {min(unfit)}: list the tool in in_function, and begin the step there")
+
+    def check_known(self, tools: Collection[str]) -> None:
+        """A misspelt name would drop an option such as `attempts=1`."""
+        self.known.update(tools)
+        with_options, inline = set(self.options.get("tool_options", ())), set(self.options.get("in_function", ()))
+        if unknown := (with_options | inline) - self.known:
+            self.run.refuse(f"the options of the agent {self.name} name {sorted(unknown)}: choose among {sorted(self.known)}")
+        if both := with_options & inline:
+            self.run.refuse(f"{min(both)} runs in the function, so it is no step: remove it from tool_options")
+
+    def is_in_function(self, name: str) -> bool:
+        self.known.add(name)
+        return name in self.options.get("in_function", ())
+
+    def require_consent(self, name: str) -> None:
+        if not self.is_in_function(name):
+            self.run.refuse(
+                f"{name} of the agent {self.name} is no step, so each replay would run it again. "
+                f"Move its effects into ctx.step, and pass in_function=[{name!r}]"
+            )
+
+    def refuse_feature(self, feature: str, remedy: str) -> None:
+        self.run.refuse(f"the durable agent {self.name} cannot use {feature}: {remedy}")
+
+    def label(self, name: str, arguments: dict[str, Any] | None) -> str:
+        """After a reset, the model may ask for other calls under the same ids, or for the same calls under other ids.
+
+        So a key follows from what is called. Only equal calls are numbered, and their order does not matter.
+        """
+        if arguments is not None:
+            name += "-" + self.run.key(json.dumps(arguments, sort_keys=True, default=str))[-12:]
+        self.counts[name] += 1
+        return f"{name}-{self.counts[name]}"
+
+    async def step(
+        self, name: str, work: Callable[[Any], Awaitable[Any]], *, dependencies: Any = None, hint: Any = Any,
+        arguments: dict[str, Any] | None = None, prefix: str = "", options: CallOptions | None = None,
+    ) -> Any:  # fmt: skip
+        """Records `work(dependencies)`. The body has the name and the arguments of the tool, for the mocks of tests."""
+
+        async def body(**_: object) -> Any:
+            current.set(AgentAttempt(self.has_certain_name, self.is_nested))
+            given = Dependencies(dependencies)
+            result = await work(given.value)
+            if path := given.change():
+                return Unstorable(
+                    f"{name} has changed {path}, which a replay would not repeat. Return the value instead. "
+                    f"For new runs, you can move its effects into ctx.step, and pass in_function=[{name!r}]"
+                )
+            return result
+
+        self.check_running()
+        body.__name__, body.__annotations__ = name, {"return": hint}
+        chosen = self.options.get("tool_options", {}).get(name, {}) if options is None else options
+        calls = self.ctx.options(**chosen).options(name=f"{self.name}/{self.label(prefix + name, arguments)}")
+        variables = self.variables or contextvars.copy_context()
+        return await self.begin(variables.run(lambda: calls.step(body, **(arguments or {}))))
+
+    async def approvals(self, calls: Sequence[tuple[str, dict[str, Any]]]) -> list[bool]:
+        """Asks for all of them at once."""
+        if not (approve := self.options.get("approve")):
+            self.run.refuse(f"the tool {calls[0][0]} needs approval: pass the option approve, as in durable(ctx, agent, approve=ask)")
+
+        async def decide(name: str, arguments: dict[str, Any]) -> bool:
+            call = ToolCall(self.run.key(f"{self.id} {self.label(f'approval {name}', arguments)}"), name, arguments)
+            if type(decision := await approve(call)) is not bool:
+                self.run.refuse(f"the option approve has returned a {type(decision).__name__} for {name}: return True or False")
+            return decision
+
+        self.check_running()
+        return await asyncio.gather(*(self.begin(decide(*call)) for call in calls))
+
+    def begin(self, coroutine: Any) -> asyncio.Task[Any]:
+        task = asyncio.create_task(coroutine)
+        self.tasks[task] = None
+        task.add_done_callback(self.tasks.pop)
+        return task
+
+    def check_running(self) -> None:
+        """A framework, or a handler of errors, may have swallowed the cancellation."""
+        if self.has_ended or self.caller.cancelling() > self.cancel_count:
+            raise asyncio.CancelledError
+
+    async def perform(self, loop: Callable[[], Awaitable[R]]) -> R:
+        """Returns only when no step is open, so that no tool acts after a compensation has begun."""
+
+        async def drained() -> R:
+            try:
+                result = await loop()
+                self.check_running()
+                return result
+            finally:
+                self.has_ended = True
+                for task in self.tasks:
+                    task.cancel()
+                await asyncio.gather(*self.tasks, return_exceptions=True)
+
+        # The races of the framework must not cost the caller's later steps their keys.
+        return await asyncio.create_task(drained())

@@ -1,0 +1,52 @@
+"""What runs within the steps of an agent."""
+
+import functools
+import inspect
+import uuid
+from collections.abc import Callable
+from typing import Any
+
+from .._worker.attempt import Attempt, attempt
+
+
+class AgentAttempt(Attempt):
+    """The framework's tasks say nothing about whether a key is safe. The name of the agent's run does."""
+
+    def __init__(self, has_certain_name: bool, is_nested: Callable[[], bool]) -> None:
+        super().__init__(attempt()._execution)
+        self._has_certain_name, self._is_nested = has_certain_name, is_nested
+
+    @property
+    def key(self) -> str:
+        step = self._execution.step
+        if not self._has_certain_name:
+            self._lack_key(
+                f"{step.id} has no safe key, because the number of its agent's run may depend on which of several results "
+                "came first: name each such run, as in durable(ctx, agent, name=f'support-{ticket.id}')"
+            )
+        if self._is_nested():
+            self._lack_key(
+                f"{step.id} has no safe key for the tools of the agent that runs within it, which would all share one: "
+                "list the outer tool in the option in_function, and run the inner agent by durable(ctx, agent)"
+            )
+        return step.run.key(step.id)
+
+
+def as_async(function: Callable[..., Any]) -> Callable[..., Any]:
+    """A plain `def` gets a thread of the worker. Unlike with a framework's thread, a cancelled step then waits for its end."""
+    if inspect.iscoroutinefunction(function):
+        return function
+
+    async def in_thread(*args: Any, **kwargs: Any) -> Any:
+        execution: Any = attempt()._execution
+        result = await execution.pool.threads.run(functools.partial(function, *args, **kwargs))
+        return await result if inspect.isawaitable(result) else result
+
+    return in_thread
+
+
+def unique_call_id(given: str | None, taken: set[str]) -> str:
+    """Some models repeat or omit ids. The frameworks match results and approvals by them."""
+    chosen = given if given and given not in taken else f"call_{uuid.uuid4().hex[:24]}"
+    taken.add(chosen)
+    return chosen

@@ -1,0 +1,72 @@
+"""The model calls of OpenAI Agents as steps."""
+
+import contextlib
+import dataclasses
+from typing import Any, NoReturn
+
+from agents import Agent, Model, ModelBehaviorError, ModelResponse, RunConfig, Usage
+from agents.items import TResponseOutputItem
+from agents.models.fake_id import FAKE_RESPONSES_ID
+from agents.run_internal.turn_preparation import get_model, get_model_settings
+from agents.usage import _response_usage_to_usage, deserialize_usage, serialize_usage
+from openai._models import construct_type
+
+from .._worker.attempt import attempt
+from .agent_run import AgentRun
+from .bodies import unique_call_id
+
+
+async def _streamed(model: Any, request: dict[str, Any]) -> ModelResponse:
+    response, control, items, last_type = None, None, [], None
+    async with contextlib.aclosing(model.stream_response(**request)) as events:
+        async for event in events:
+            last_type = event.type
+            if event.type == "response.output_text.delta" and event.delta:
+                attempt().emit(event.delta)
+            elif event.type == "response.output_item.done":
+                items.append(event.item)
+            elif event.type == "response.completed":
+                response, control = event.response, getattr(event, "_agents_control", None)
+    if response is None or control and control.rejected:
+        raise ModelBehaviorError(f"the model's stream has ended with {last_type}, and without a complete response")
+    usage = _response_usage_to_usage(response.usage) if response.usage else Usage(requests=1)
+    response_id = None if response.id == FAKE_RESPONSES_ID else response.id
+    return ModelResponse(response.output or items, usage, response_id, end_turn=control.end_turn if control else None)
+
+
+def _loaded(stored: dict[str, Any]) -> ModelResponse:
+    response = ModelResponse([], deserialize_usage(stored["usage"]), stored["id"], end_turn=stored["end_turn"])
+    # The client validates no response, so a provider's items may not fit their types.
+    items: list[Any] = [construct_type(type_=TResponseOutputItem, value=item) for item in stored["output"]]
+    response.output = items
+    return response
+
+
+class RecordedModel(Model):
+    def __init__(self, steps: AgentRun, agent: Agent[Any], config: RunConfig, prefix: str, call_ids: set[str]) -> None:
+        self.steps, self.agent, self.config, self.prefix = steps, agent, config, prefix
+        # Those of the whole run. A handoff's filter may hide some of them from a request.
+        self.call_ids = call_ids
+
+    async def get_response(self, *_: Any, **request: Any) -> ModelResponse:
+        options = self.steps.options.get("model_options", {})
+        stored = await self.steps.step("model", lambda _: self.ask(request), prefix=self.prefix, options=options)
+        response = self.steps.run.convert(_loaded, stored)
+        self.call_ids.update(item.call_id for item in response.output if item.type == "function_call")
+        return response
+
+    async def ask(self, request: dict[str, Any]) -> dict[str, Any]:
+        """Only a step may create the client, and the default settings depend on its model."""
+        model, has_tools = get_model(self.agent, self.config), bool(request["tools"] or request["handoffs"])
+        settings = get_model_settings(self.agent, self.config, model, prompt=request["prompt"], has_tools=has_tools)
+        request = request | {"model_settings": dataclasses.replace(settings, tool_choice=request["model_settings"].tool_choice)}
+        response = await (_streamed(model, request) if self.steps.options.get("stream", True) else model.get_response(**request))
+        output = [item.model_dump(mode="json", by_alias=True, exclude_unset=True, warnings=False) for item in response.output]
+        taken = self.call_ids | {item.get("call_id", "") for item in request["input"] if isinstance(item, dict)}
+        for item in output:
+            if item.get("type") == "function_call":
+                item["call_id"] = unique_call_id(item.get("call_id"), taken)
+        return {"output": output, "usage": serialize_usage(response.usage), "id": response.response_id, "end_turn": response.end_turn}
+
+    def stream_response(self, *_: Any, **__: Any) -> NoReturn:
+        self.steps.run.refuse("a function cannot read a model's events: use durable(ctx, agent).run, and read the stream of the run")

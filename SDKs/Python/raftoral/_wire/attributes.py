@@ -10,10 +10,14 @@ from .._errors import UsageError
 from . import schema as pb
 
 Attributes: TypeAlias = Mapping[str, str | float | bool | Sequence[str]]
-# The server and the SDK set these.
-_RESERVED = re.compile(r"Raftoral|Temporal|(BuildIds|BinaryChecksums)\Z")
+# The server and the SDK set these. A start could set some, but filters would ignore its values.
+_RESERVED = re.compile(
+    r"Raftoral|Temporal|((Parent|Root)?(Workflow|Run)Id|WorkflowType|TaskQueue|(Start|Execution|Close)Time|"
+    r"Execution(Status|Duration)|History(Length|SizeBytes)|StateTransitionCount|BuildIds|BinaryChecksums)\Z"
+)
 # UTF-8 has none, and the server would take different ones for the same character.
 _SURROGATE = re.compile("[\ud800-\udfff]")
+_ESCAPES = str.maketrans({"\\": "\\\\", "'": "''", "\0": "\\0"})
 
 
 def _is_text(value: object) -> bool:
@@ -54,7 +58,7 @@ def unpack_attributes(stored: pb.SearchAttributes) -> dict[str, Any]:
 
 
 def _literal(value: object) -> str:
-    return "'" + value.replace("\\", "\\\\").replace("'", "''") + "'" if isinstance(value, str) else json.dumps(value)
+    return "'" + value.translate(_ESCAPES) + "'" if isinstance(value, str) else json.dumps(value)
 
 
 def conditions(attributes: Attributes) -> list[str]:

@@ -6,8 +6,11 @@ import type { Attributes } from "../runs";
 import type { Payload, SearchAttributes } from "./schema";
 import { put } from "./values";
 
-// The server and the SDK set these.
-const RESERVED = /^(Raftoral|Temporal|(BuildIds|BinaryChecksums)$)/;
+// The server and the SDK set these. A start could set some, but filters would ignore its values.
+const RESERVED = new RegExp(
+  "^(Raftoral|Temporal|((Parent|Root)?(Workflow|Run)Id|WorkflowType|TaskQueue|(Start|Execution|Close)Time|" +
+    "Execution(Status|Duration)|History(Length|SizeBytes)|StateTransitionCount|BuildIds|BinaryChecksums)$)",
+);
 
 /** UTF-8 has no lone surrogates, and the server would take different ones for the same character. */
 function isText(value: unknown): boolean {
@@ -48,7 +51,7 @@ export function unpackAttributes(stored: SearchAttributes): Attributes {
 }
 
 function literal(value: unknown): string {
-  return typeof value === "string" ? `'${value.replace(/['\\]/g, "$&$&")}'` : String(value);
+  return typeof value === "string" ? `'${value.replace(/['\\]/g, "$&$&").replaceAll("\0", "\\0")}'` : String(value);
 }
 
 /** One for each name. A list matches any of its values, so an empty one matches no run. */

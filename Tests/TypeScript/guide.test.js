@@ -207,3 +207,32 @@ test("a worker serves clients until SIGTERM", async (t) => {
   match(command("workflow list --query", "Customer = 'ada'"), /order-7/);
   match(command("workflow history order-7"), /binary\/deflated/);
 });
+
+test("runs are listed, answered and scheduled", { timeout: PATIENCE }, async (t) => {
+  const runs = example("runs");
+  await served(t, runs.app);
+  async function paused() {
+    const broken = t.mock.method(example("services"), "sendMail", () => Promise.reject(new Error("down")));
+    const run = await runs.request("ada", ["eve"]);
+    let pause;
+    for (; !pause; await sleep(50)) pause = (await run.describe()).steps[0]?.pause;
+    broken.mock.restore();
+    return [run, pause];
+  }
+  for (const choice of ["try again", "sent by hand", "give up"]) {
+    const [run, pause] = await paused();
+    const [status, count] = choice === "give up" ? ["failed", 0] : ["completed", 1];
+    await runs.answer(run.id, pause, choice);
+    await run.result().catch(() => {});
+    equal([await runs.explain(run.id), await runs.sentCount(run.id)], [[status, `mail: ${status}`], count]);
+  }
+  const [run] = await paused();
+  await runs.cancelAll("ada");
+  await rejects(run.result(), { type: "Cancelled" });
+  equal([(await runs.overview("ada")).total, effects()], [4, ["mailed a report for eve"]]);
+  await runs.subscribe("ada", ["bob"]);
+  await until(() => journal.length);
+  for (const isAway of [true, false]) await runs.setVacation("ada", isAway);
+  await runs.unsubscribe("ada");
+  equal(effects()[0], "mailed a report for bob");
+});

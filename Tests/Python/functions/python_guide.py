@@ -15,7 +15,7 @@ from unittest import mock
 
 import pytest
 import raftoral
-from guide import changes, messages, parallel, production, sagas, steps, streams
+from guide import changes, messages, parallel, production, runs, sagas, steps, streams
 from guide.services import bank, journal, model, warehouse
 from raftoral.testing import serve, serve_blocking
 
@@ -260,3 +260,32 @@ def test_a_worker_serves_clients_until_sigterm(caplog: pytest.LogCaptureFixture)
     assert {"charging ada", "order-7: charge, attempt 1"} <= set(caplog.messages)
     assert "order-7" in command("workflow list --query", "Customer = 'ada'")
     assert "binary/zlib" in command("workflow history order-7")
+
+
+@in_event_loop
+async def test_runs_are_listed_answered_and_scheduled() -> None:
+    async def paused() -> tuple[raftoral.Handle[None], str]:
+        with mock.patch("guide.services.journal", None):
+            run = await runs.request("ada", ["eve"])
+            while not (pauses := [step.pause for step in (await run.describe()).steps if step.pause]):
+                await asyncio.sleep(0.05)
+        return run, pauses[0]
+
+    async with serve(runs.app):
+        for choice, status, count in ("try again", "completed", 1), ("sent by hand", "completed", 1), ("give up", "failed", 0):
+            run, pause = await paused()
+            await runs.answer(run.id, pause, choice)
+            with contextlib.suppress(raftoral.RunFailed):
+                await run.result()
+            assert (await runs.explain(run.id), await runs.sent_count(run.id)) == ([status, f"send_mail: {status}"], count)
+        run, _ = await paused()
+        await runs.cancel_all("ada")
+        with pytest.raises(raftoral.RunFailed, match="Cancelled"):
+            await run.result()
+        assert (await runs.overview("ada"))["total"] == 4 and effects() == ["mailed a report for eve"]
+        await runs.subscribe("ada", ["bob"])
+        await until(lambda: journal)
+        for is_away in True, False:
+            await runs.set_vacation("ada", is_away)
+        await runs.unsubscribe("ada")
+    assert set(effects()) == {"mailed a report for bob"}

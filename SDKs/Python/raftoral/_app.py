@@ -20,6 +20,7 @@ from ._client.schedule_handle import ScheduleHandle, set_schedule
 from ._client.starts import pack_input, start
 from ._errors import UsageError
 from ._replay.context import Context
+from ._replay.loop import RunLoop
 from ._replay.options import check_choice
 from ._wire import values
 from ._wire.attributes import Attributes, pack_attributes
@@ -28,6 +29,8 @@ from ._wire.messages import Duration, duration, seconds
 from ._wire.rules import Rules
 from ._wire.settings import ConnectOptions, Settings, check_names
 from ._wire.stored.annotations import signature
+from ._worker.lazy import serving
+from ._worker.redirect import Redirect
 from ._worker.worker import ServeOptions, Worker
 
 P = ParamSpec("P")
@@ -169,6 +172,7 @@ class App:
         self._step_queues: list[str] = []
         self._limits = Limits(queue)
         self._clients: list[Client] = []
+        self._tests: list[Redirect] = []
 
     @overload
     def function(self, body: Body[P, R], /) -> Function[P, R]: ...
@@ -252,20 +256,27 @@ class App:
     async def connect(self, address: Address = None, **options: Unpack[ConnectOptions]) -> AsyncIterator[None]:
         """Lets this event loop start runs and use handles, without executing anything."""
         check_names(options, ConnectOptions)
-        async with self._open(Client(Settings(address, options))):
+        test = self._test(settings := Settings(address, options), address)
+        async with test.block(None) if test else self._open(Client(settings)):
             yield
 
     def connect_blocking(self, address: Address = None, **options: Unpack[ConnectOptions]) -> BlockingClient:
         """Like `connect`, for a program without an event loop."""
         check_names(options, ConnectOptions)
         settings = Settings(address, options)
-        return BlockingClient(lambda: self._open(Client(settings)))
+        client = BlockingClient(lambda: self._open(Client(settings)))
+        client._find_test = lambda: self._test(settings, address)
+        return client
 
     @contextlib.asynccontextmanager
     async def serve(self, address: Address = None, **options: Unpack[ServeOptions]) -> AsyncIterator[None]:
         """Connects, and executes the functions until the block ends. Running steps then get `grace` to finish."""
         check_names(options, ServeOptions)
-        async with self._open(Client(Settings(address, options))) as client, Worker(self, client, options).running():
+        if test := self._test(settings := Settings(address, options), address):
+            async with test.block(options):
+                yield
+            return
+        async with self._open(Client(settings)) as client, serving(lambda: Worker(self, client, options)):
             yield
 
     def run(self, address: Address = None, **options: Unpack[ServeOptions]) -> None:
@@ -298,6 +309,10 @@ class App:
             client.channel.close()
             await asyncio.sleep(0)
 
+    def _test(self, settings: Settings, address: Address) -> Redirect | None:
+        """The test whose server takes the place of this cluster."""
+        return next((test for test in self._tests[-1:] if test.takes(settings, bool(address))), None)
+
     def _connected(self) -> Client:
         """The client of the enclosing block. Code outside all blocks, such as a request's handler, gets the one that serves."""
         loop = asyncio.get_running_loop()
@@ -317,6 +332,8 @@ class App:
             )
         if clients:
             return clients[-1]
+        if self._tests and not isinstance(loop, RunLoop):
+            return self._tests[-1].guest()
         for client in self._clients:
             client.check_caller()
         raise UsageError(f"the app '{self.queue}' is not connected: do this within `async with app.serve()` or `app.connect()`")

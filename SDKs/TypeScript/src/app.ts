@@ -12,6 +12,7 @@ import type { Carried } from "./stored";
 import type { Connection, Context, DurableFunction, Signal, Stored } from "./types";
 import { milliseconds } from "./wire/durations";
 import { CONNECT_OPTIONS, checkNames, Settings } from "./wire/settings";
+import { LazyWorker } from "./worker/lazy";
 import { SERVE_OPTIONS, Worker } from "./worker/worker";
 
 interface FlowOptions<A extends unknown[]> {
@@ -150,18 +151,18 @@ export class App {
   /** Lets this process start runs and use handles, without executing anything. */
   async connect(address?: string | readonly string[], options: ConnectOptions = {}): Promise<Connection> {
     checkNames(options, CONNECT_OPTIONS);
-    return this.open(new Client(new Settings(address, options)));
+    return this.open(new Client(new Settings(address, options)), undefined, options.lazy);
   }
 
   /** Connects, and executes the functions until `close`. */
   async serve(address?: string | readonly string[], options: ServeOptions = {}): Promise<Connection> {
     checkNames(options, SERVE_OPTIONS);
     const client = new Client(new Settings(address, options));
-    return this.open(client, new Worker(this, client, options));
+    return this.open(client, new Worker(this, client, options), options.lazy);
   }
 
   /** @internal */
-  async open(client: Client, worker?: Worker): Promise<Connection> {
+  async open(client: Client, worker?: Worker, isLazy = false): Promise<Connection> {
     const add = this.clients.announce(client);
     if (worker) this.workers.add(worker);
     const disconnect = (): void => {
@@ -171,16 +172,17 @@ export class App {
     };
     try {
       if (worker) await checkRuntime();
-      await client.open();
-      if (worker) await worker.start(add);
+      await client.open(isLazy);
+      if (worker && !isLazy) await worker.start(add);
       else add();
     } catch (error) {
       disconnect();
       throw error;
     }
+    const serving = worker && isLazy ? new LazyWorker(worker, () => this.clients.update()) : worker;
     let closing: Promise<void> | undefined;
     return disposable({
-      close: () => (closing ??= Promise.resolve(worker?.stop()).finally(disconnect)),
+      close: () => (closing ??= Promise.resolve(serving?.stop()).finally(disconnect)),
       use: <T>(block: () => T) => this.clients.use(client, block),
     });
   }

@@ -65,6 +65,8 @@ export interface Store {
 export type Logger = Record<"debug" | "info" | "warn" | "error", (message: string, ...details: unknown[]) => void>;
 
 export interface ConnectOptions {
+  /** Does not wait for the cluster. Calls wait for it instead, and a worker begins to serve once it responds. */
+  lazy?: boolean;
   namespace?: string;
   tls?: boolean;
   tlsCa?: string;

@@ -45,6 +45,7 @@ def _write_header(client: Client, function: Target, header: pb.Header, *contents
 
 async def start(client: Client, function: Target, packed: Input) -> Handle[Any]:
     client.check_caller()
+    await client.ready()
     await function._app._limits.declare(client)
     arguments, key = packed
     options, worker = function._options, client.worker

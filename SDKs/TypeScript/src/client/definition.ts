@@ -102,6 +102,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     const [rules, what] = [rulesOf(this.app), `the input of ${this.name}`];
     const input = rules.pack(args, what, client.settings.logger);
     const request = this.startFields(id, input, reuse, this.keyOf(args));
+    if (!client.isReady) await client.ready();
     if (this.declared.schema) await rules.validated(rules.unpack(input), this.declared.schema, what);
     if (!this.app.limits.areDeclared(client)) await this.app.limits.declare(client);
     request.requestId = randomUUID();

@@ -35,6 +35,7 @@ class Decider:
     """Stands for the worker around the SDK's workflow tasks. It keeps the completion or the error of the last one."""
 
     observer, lease, is_stopping = None, 10, False
+    has_seen_reference = False
     check_payload = ignore
 
     def __init__(self, app):
@@ -42,7 +43,7 @@ class Decider:
         self.variables = contextvars.copy_context()
         self.sender = self.version = self.sticky_queue = {}
         limits = SimpleNamespace(pauses_steps=True, history_events=50_000, history_bytes=50 << 20)
-        self.client = SimpleNamespace(settings=SimpleNamespace(codec=None), limits=limits)
+        self.client = SimpleNamespace(settings=SimpleNamespace(codec=None, store=None), limits=limits)
         self.steps = SimpleNamespace(reserve=ignore, release=ignore, withdraw=ignore, reserved_count=0)
         self.loop = SimpleNamespace(time=lambda: 0)
         self.pace = SimpleNamespace(seconds=lambda _: 0)

@@ -15,6 +15,7 @@ from .._wire import values
 from .._wire.channel import PASSING_CODES, Channel
 from .._wire.link import RARE_PING_SECONDS
 from .._wire.pool import Method, Request, Response
+from .._wire.references import OBJECT_BYTE_COUNT_MAX
 from .._wire.settings import Settings
 
 # The deadline of a call that waits for a run. Proxies often end silent calls after a minute.
@@ -27,6 +28,15 @@ _PAUSING = "on_max_attempts='pause'", "pause steps", "choose 'fail'"
 _BINDING = "the option undo", "let a compensation wait for its step", "call the saga's undo(...) before the step"
 # A client that has got no limits asks again after this time, because a proxy may have answered in the server's place.
 RELEARN_SECONDS = 30
+
+
+def _outcomes(request: Message, answer: Any) -> list[Message]:
+    """The parts of a response whose large values the caller reads."""
+    if isinstance(request, pb.QueryWorkflowRequest | pb.UpdateWorkflowExecutionRequest | pb.PollWorkflowExecutionUpdateRequest):
+        return [answer]
+    if getattr(request, "history_event_filter_type", 0) == pb.HISTORY_EVENT_FILTER_TYPE_CLOSE_EVENT:
+        return [one for one in answer.history.events if one.event_type != pb.EVENT_TYPE_WORKFLOW_EXECUTION_CONTINUED_AS_NEW]
+    return []
 
 
 class _Runs(Protocol):
@@ -89,6 +99,7 @@ class Client:
                 self.ping_every(RARE_PING_SECONDS)
             return error
         self.is_raftoral = True
+        self.channel.transfers.payload_byte_count_max = self.limits.payload_bytes
         self.ping_every(0)
         return None
 
@@ -123,7 +134,9 @@ class Client:
 
     def check_payload(self, message: Message, what: str) -> None:
         """With a codec only the server knows the final size."""
-        if not self.settings.codec:
+        if self.settings.store:
+            values.check_size(message, what, OBJECT_BYTE_COUNT_MAX)
+        elif not self.settings.codec:
             values.check_size(message, what, self.limits.payload_bytes)
 
     async def call(self, method: Method[Request, Response], request: Request, is_wait: bool = False) -> Response:
@@ -136,7 +149,16 @@ class Client:
         names: dict[str, Any] = {"namespace": self.settings.namespace}
         (whole := method.request(**names)).MergeFrom(request)
         await self.channel.encode(whole)
-        return await self.channel.decode(await self.channel.exchange(method, whole, WAIT_SECONDS if is_wait else 15, None, is_wait))
+        answer = await self.channel.decode(await self.channel.exchange(method, whole, WAIT_SECONDS if is_wait else 15, None, is_wait))
+        if self.channel.has_seen_reference:
+            try:
+                for outcome in _outcomes(request, answer):
+                    await self.channel.transfers.resolve(outcome, self.settings.timeout)
+            except CallError as error:
+                # An update has acted, although its caller gets no result.
+                error._is_in_doubt = True
+                raise
+        return answer
 
     async def describe(self, workflow_id: str, run_id: str = "") -> pb.DescribeWorkflowExecutionResponse:
         execution = pb.WorkflowExecution(workflow_id=workflow_id, run_id=run_id)
@@ -144,6 +166,10 @@ class Client:
 
     async def hold(self, method: Method[Request, Response], request: Request, execution: pb.WorkflowExecution) -> Response:
         """A call that the server holds until something happens in the run."""
+        if self.channel.transfers.is_large(request):
+            # All repetitions of the call share one upload.
+            self.check_caller()
+            await self.channel.transfers.offload(request, self.settings.timeout)
         was_ended = False
         while True:
             try:

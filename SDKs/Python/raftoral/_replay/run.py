@@ -214,7 +214,7 @@ class Run(RunState):
                 raise UsageError(IO_REMEDY).with_traceback(error.__traceback__) from error
             if not (failed := business_failure(error)):
                 raise
-            closing = command("fail_workflow_execution", failure=failure_of(failed, self.rules))
+            closing = command("fail_workflow_execution", failure=failure_of(failed, self.rules, has_store=self.has_store))
         return closing if self.is_over() else None
 
     def continuation(self, arguments: pb.Payloads, digest: str, key: str | None = None) -> pb.Command:

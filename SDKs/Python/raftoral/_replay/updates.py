@@ -93,7 +93,7 @@ class Updates:
             if not (failed := business_failure(error)):
                 self.run.mistake = self.run.mistake or error
                 return
-            outcome = {"failure": failure_of(failed, self.run.rules)}
+            outcome = {"failure": failure_of(failed, self.run.rules, has_store=self.run.has_store)}
         self.outcomes[update_id] = _message(update_id, pb.Response(meta={"update_id": update_id}, outcome=outcome))
 
     async def call(self, update_id: str, input: pb.Input) -> pb.Payloads:
@@ -138,7 +138,7 @@ class Updates:
             except Exception as error:  # noqa: BLE001
                 rejection = pb.Rejection(
                     rejected_request_message_id=message_id, rejected_request_sequencing_event_id=event_id,
-                    rejected_request=request, failure=failure_of(error, run.rules),
+                    rejected_request=request, failure=failure_of(error, run.rules, has_store=run.has_store),
                 )  # fmt: skip
                 completion.messages.add(**_message(update_id, rejection))
                 continue

@@ -15,8 +15,10 @@ from .http2 import HTTP2Link
 from .link import UNSENT, Link, Peers
 from .pace import POLL_METHODS, SLOW_SECONDS, UNPACED_METHODS, Pace
 from .pool import Method, Request, Response
+from .references import REFERENCE_ENCODING
 from .settings import Settings
 from .statuses import refuses_size
+from .transfers import Transfers
 
 # The connections of one client. Further calls wait for room.
 LINK_COUNT_MAX = 200
@@ -80,6 +82,8 @@ class Call:
         if code != "OK":
             return self.failed(code, data.decode(errors="replace"), sent)
         channel.unavailable_count = channel.change_count = 0
+        if not channel.has_seen_reference and REFERENCE_ENCODING in data:
+            channel.has_seen_reference = True
         try:
             answer = self.method.response.FromString(data)
         except DecodeError:
@@ -156,6 +160,9 @@ class Channel:
         self.change_count = 0
         self.connect_at = self.change_at = 0.0
         self.pace = Pace()
+        self.transfers = Transfers(settings.store, settings.codec)
+        # Until a response may have had one, nothing searches messages for references.
+        self.has_seen_reference = False
         self.switch_announced = float("-inf")
         self.is_closed = False
         self.random = random.Random()
@@ -288,11 +295,18 @@ class Channel:
             raise
 
     async def encode(self, message: M) -> M:
+        """Applies the store and the codec."""
+        if self.settings.store:
+            await self.transfers.offload(message, self.settings.timeout)
+        return await self.encode_inline(message)
+
+    async def encode_inline(self, message: M) -> M:
         if self.settings.codec:
             await convert(message, self.settings.codec.encode)
         return message
 
     async def decode(self, message: M) -> M:
+        """Leaves references as they are."""
         if self.settings.codec:
             await convert(message, self.settings.codec.decode)
         return message

@@ -2,12 +2,13 @@
 
 import inspect
 from collections.abc import Awaitable, Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Literal, Protocol
 
 from google.protobuf.message import Message
 
 from .._errors import UsageError
 from . import schema as pb
+from .references import REFERENCE_ENCODING
 from .values import NOTES_KEY, PIN_MARKER, SEALED_NOTES_KEY
 
 if TYPE_CHECKING:
@@ -34,6 +35,7 @@ ARGUMENTS_KEY = "arguments"
 # The server or other SDKs read these.
 _PLAIN = {"SearchAttributes", "Memo", "UserMetadata"}
 _JSON = {"encoding": b"json/plain"}
+Boxes = list[tuple[Any, Message]]
 
 
 class Codec(Protocol):
@@ -43,33 +45,41 @@ class Codec(Protocol):
     def decode(self, payloads: Sequence[Any], /) -> Sequence[Any] | Awaitable[Sequence[Any]]: ...
 
 
-def payloads_of(message: Message, boxes: list[tuple[Any, Message]]) -> Iterator[pb.Payload]:
-    """Yields the payloads. Adds each `Any` and each ticket with a digest to `boxes`, with its unpacked content."""
+def payloads_of(message: Message, boxes: Boxes, which: Literal["values", "movable", "references"] = "values") -> Iterator[pb.Payload]:
+    """Yields the payloads. Adds each `Any` and each ticket with a digest to `boxes`, with its unpacked content.
+
+    All values can move to a store, except the inputs of activities: Temporal's SDKs cannot read a reference.
+    """
     name = message.DESCRIPTOR.name
     if isinstance(message, pb.Payload):
-        if not message.metadata.get("encoding", b"").startswith(b"raftoral/"):
+        if which == "references":
+            if message.metadata.get("encoding") == REFERENCE_ENCODING:
+                yield message
+        elif not message.metadata.get("encoding", b"").startswith(b"raftoral/"):
             yield message
         elif ARGUMENTS_KEY in message.metadata:
             boxes.append((message, digest := pb.Payload.FromString(message.metadata[ARGUMENTS_KEY])))
             yield digest
     elif isinstance(message, pb.Header):
-        yield from (payload for key, payload in message.fields.items() if key in (SIGNALS_HEADER, KEYS_HEADER))
+        for key, payload in message.fields.items():
+            if key in (SIGNALS_HEADER, KEYS_HEADER):
+                yield from payloads_of(payload, boxes, which)
     elif isinstance(message, pb.RecordMarkerCommandAttributes | pb.MarkerRecordedEventAttributes):
         # No other marker holds a value of the user.
         if message.marker_name == PIN_MARKER:
-            yield from message.details["value"].payloads
+            yield from payloads_of(message.details["value"], boxes, which)
     elif name == "Any":
         box: Any = message
         if kind := box.type_url.partition("/temporal.api.update.v1.")[2]:
             boxes.append((box, getattr(pb, kind).FromString(box.value)))
-            yield from payloads_of(boxes[-1][1], boxes)
-    elif name not in _PLAIN:
+            yield from payloads_of(boxes[-1][1], boxes, which)
+    elif name not in _PLAIN and not (which == "movable" and name == "ScheduleActivityTaskCommandAttributes"):
         for field, value in message.ListFields():
             if field.message_type:
                 parts = [value] if hasattr(value, "ListFields") else value.values() if hasattr(value, "items") else value
                 for part in parts:
                     if hasattr(part, "ListFields"):
-                        yield from payloads_of(part, boxes)
+                        yield from payloads_of(part, boxes, which)
 
 
 def _apart(payload: pb.Payload) -> list[pb.Payload]:
@@ -84,9 +94,13 @@ def _apart(payload: pb.Payload) -> list[pb.Payload]:
 
 async def convert(message: Message, change: Callable[[Sequence[Any]], Any]) -> None:
     """Changes the message in place."""
-    boxes: list[tuple[Any, Message]] = []
-    if not (payloads := list(payloads_of(message, boxes))):
-        return
+    boxes: Boxes = []
+    if payloads := list(payloads_of(message, boxes)):
+        await change_all(payloads, change)
+        repack(boxes)
+
+
+async def change_all(payloads: Sequence[pb.Payload], change: Callable[[Sequence[Any]], Any]) -> None:
     groups = [_apart(payload) for payload in payloads]
     changed = change([part for group in groups for part in group])
     encoded = [payload.SerializeToString() for payload in (await changed if inspect.isawaitable(changed) else changed)]
@@ -102,6 +116,9 @@ async def convert(message: Message, change: Callable[[Sequence[Any]], Any]) -> N
                 payload.metadata[NOTES_KEY] = notes.data
             else:
                 payload.metadata[SEALED_NOTES_KEY] = sealed
+
+
+def repack(boxes: Boxes) -> None:
     for box, content in boxes:
         if isinstance(box, pb.Payload):
             box.metadata[ARGUMENTS_KEY] = content.SerializeToString()

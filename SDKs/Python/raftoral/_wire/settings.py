@@ -12,6 +12,7 @@ from typing import Any, Literal, TypedDict
 from .._errors import UsageError
 from .codec import Codec
 from .messages import Duration, seconds
+from .stores import Location, open_store
 
 
 class ConnectOptions(TypedDict, total=False):
@@ -26,6 +27,7 @@ class ConnectOptions(TypedDict, total=False):
     token: str | Callable[[], str | Awaitable[str]]
     token_file: str | Path
     codec: Codec
+    store: Location
     transport: Literal["builtin", "grpcio"]
     timeout: Duration
     tracing: bool
@@ -74,6 +76,7 @@ class Settings:
         self.token = options.get("token") if options.get("token_file") else given("token")
         self.token_file = given("token_file")
         self.codec: Codec | None = options.get("codec")
+        self.store = None if options.get("store") is None else open_store(options["store"])
         self.transport: str = given("transport") or "builtin"
         self.timeout = seconds(options.get("timeout", 60))
         self.is_lazy = bool(options.get("lazy"))

@@ -70,7 +70,7 @@ class Execution:
     began: float | None = None
     # What only this worker can tell the server. An abortion is no news, because the end of the lease has the same effect.
     news: Literal["result", "failure", "unused hand-out"] | None = None
-    abandon_at = math.inf
+    abandon_at = upload_until = math.inf
     # Then a late result may be that of half the work.
     knows_abortion = False
     is_in_body = has_returned = is_reported = is_delivered = is_given_up = False
@@ -144,9 +144,18 @@ class Execution:
             return self.aborted(self.abortion)
         self.news = "result" if error is None else "failure"
         if error is None:
-            return await reports.of_result(self.pool.client, self.step, result)
+            return await reports.of_result(self.pool.client, self.step, result, self.is_upload_overdue)
         (log.error if isinstance(error, UsageError) else log.warning)("%s has failed", str(self), exc_info=error)
-        return await reports.of_error(self.pool.client, self.step, error)
+        return await reports.of_error(self.pool.client, self.step, error, self.is_upload_overdue)
+
+    def is_upload_overdue(self) -> bool:
+        if self.lease.is_void or self.lease.is_reset:
+            self.limit_upload()
+        return self.loop.time() > self.upload_until
+
+    def limit_upload(self) -> None:
+        """A stopping worker waits for `timeout`. The second half is for the pause, without which the body would run again."""
+        self.upload_until = min(self.upload_until, self.loop.time() + self.pool.client.settings.timeout / 2)
 
     def call_body(self) -> Awaitable[Any]:
         body, args, kwargs = self.step.call
@@ -216,6 +225,8 @@ class Execution:
         self.emitter.add(values.to_json(value))
 
     def abort(self, reason: Abortion) -> None:
+        if reason == "shutdown":
+            self.limit_upload()
         # A cancelled or bound body may still act, so a compensation has to wait for its end or for its lease.
         if reason == "shutdown" and self.is_in_body and not self.step.is_bound and self.abortion != "cancelled":
             self.abandon_at = min(self.abandon_at, self.loop.time() + ABORT_SECONDS)

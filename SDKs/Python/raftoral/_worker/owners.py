@@ -11,6 +11,7 @@ from .._replay.run import Run
 from .._wire import schema as pb
 from .._wire.channel import Channel
 from .cache import Cache
+from .large_values import LargeValues
 
 
 class _Steps(Protocol):
@@ -37,6 +38,7 @@ class RunWorker(Host, Protocol):
 class TaskOwner(Protocol):
     worker: RunWorker
     cache: Cache
+    large: LargeValues
     plain_fields: bytes
     sticky_fields: bytes
 

@@ -1,6 +1,7 @@
 """Brings the outcome of an attempt to the server. A result that cannot get there pauses its step, which has acted."""
 
 import asyncio
+import math
 from collections.abc import Callable
 from typing import Any
 
@@ -69,11 +70,36 @@ def _shortened(report: Failed, error: BaseException) -> Failed:
     return report
 
 
-async def _encode(client: Client, report: Report) -> None:
+class _Overdue(UsageError):
+    """Also pauses a step that has failed, because an outage must not change the details that its function gets."""
+
+
+def _has_store(client: Client, step: Step) -> bool:
+    """A worker of release 0.5 may take over a run of format 1, and cannot read references."""
+    return client.settings.store is not None and step.run.rules.format > 1
+
+
+async def _upload(client: Client, report: Report, is_overdue: Callable[[], bool]) -> None:
+    """Outlasts any outage of the store, while heartbeats keep the attempt."""
+    upload = client.channel.spawn(client.channel.transfers.offload(report, math.inf))
+    try:
+        while not (await asyncio.wait([upload], timeout=0.1))[0]:
+            if is_overdue():
+                raise _Overdue("the attempt has ended before the store took the value: check the store and the worker's log")
+        upload.result()
+    finally:
+        upload.cancel()
+
+
+async def _encode(client: Client, step: Step, report: Report, is_overdue: Callable[[], bool]) -> None:
     for wait in (*CODEC_RETRY_SECONDS, None):
         try:
+            if _has_store(client, step) and client.channel.transfers.is_large(report):
+                await _upload(client, report, is_overdue)
+            if not client.settings.codec:
+                return
             # A codec that fails may have changed its arguments.
-            encoded = await client.channel.encode(type(report).FromString(report.SerializeToString()))
+            encoded = await client.channel.encode_inline(type(report).FromString(report.SerializeToString()))
         except Exception as error:
             if wait is None or isinstance(error, UsageError):
                 raise
@@ -83,7 +109,7 @@ async def _encode(client: Client, report: Report) -> None:
             return
 
 
-async def of_result(client: Client, step: Step, result: object) -> Report:
+async def of_result(client: Client, step: Step, result: object, is_overdue: Callable[[], bool]) -> Report:
     report = Completed()
     packed, run = report.result, step.run
     try:
@@ -95,8 +121,8 @@ async def of_result(client: Client, step: Step, result: object) -> Report:
         results.put(run.rules, result, packed.payloads.add(), step.hint, f"the result of {step.name}")
         if step.has_other_arguments:
             values.put(step.digest, packed.payloads.add())
-        if client.settings.codec:
-            await _encode(client, report)
+        if client.settings.codec or client.settings.store:
+            await _encode(client, step, report, is_overdue)
             packed = report.result
         size = packed.ByteSize()
         if size > client.limits.payload_bytes or not run.take_room(size, client.limits.history_bytes):
@@ -113,11 +139,13 @@ async def of_result(client: Client, step: Step, result: object) -> Report:
     return report
 
 
-async def of_error(client: Client, step: Step, error: BaseException) -> Report:
-    report = Failed(failure=step_failure(step, error))
+async def of_error(client: Client, step: Step, error: BaseException, is_overdue: Callable[[], bool]) -> Report:
+    report = Failed(failure=step_failure(step, error, step.run.has_store))
     try:
-        if client.settings.codec:
-            await _encode(client, report)
+        if client.settings.codec or client.settings.store:
+            await _encode(client, step, report, is_overdue)
+    except _Overdue as problem:
+        return _unstorable(problem)
     except Exception as problem:  # noqa: BLE001
         return _shortened(report, problem)
     return report

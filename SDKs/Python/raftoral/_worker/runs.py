@@ -18,6 +18,7 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.messages import duration
 from .cache import Cache, Entry
+from .large_values import LargeValues
 from .owners import RunWorker
 from .workflow_task import Completion, WorkflowTask, query_result
 
@@ -38,6 +39,7 @@ class Runs:
     def __init__(self, worker: RunWorker, cached_count: int) -> None:
         internals.check()
         self.worker, self.cache = worker, Cache(cached_count)
+        self.large = LargeValues(worker.client)
         self.tasks: dict[str, WorkflowTask] = {}
         self.wakeups: dict[str, Wakeup] = {}
         self.rooms: weakref.WeakValueDictionary[str, Room] = weakref.WeakValueDictionary()
@@ -56,6 +58,7 @@ class Runs:
 
     def new_run(self, execution: pb.WorkflowExecution) -> Run:
         run = Run(self.worker, execution.workflow_id)
+        run.has_store = self.worker.client.settings.store is not None
         run_id = execution.run_id
         # Our own server also counts the results of other copies and workers.
         if not self.worker.client.limits.pauses_steps:
@@ -108,6 +111,7 @@ class Runs:
             shortcut[0].set_result(result)
 
     def tick(self, now: float) -> None:
+        self.large.expire(now)
         for run_id in [run_id for run_id, (_, seen) in self.shortcuts.items() if now - seen > SHORTCUT_SECONDS]:
             self.release(run_id, None)
 
@@ -150,6 +154,15 @@ class Runs:
             waiting.append(then)
 
     def begin_replay(self, workflow_id: str, run_id: str, callers: list[Replayed]) -> None:
+        byte_count = large_byte_count = 0
+
+        async def load() -> list[pb.HistoryEvent]:
+            nonlocal byte_count, large_byte_count
+            events = await self.history(pb.WorkflowExecution(workflow_id=workflow_id, run_id=run_id))
+            byte_count = sum(event.ByteSize() for event in events)
+            large_byte_count = await self.large.load(workflow_id, events)
+            return events
+
         def loaded(events: list[pb.HistoryEvent], error: BaseException | None) -> None:
             copy: Run
 
@@ -157,13 +170,14 @@ class Runs:
                 nonlocal copy
                 copy = Run(self.worker, workflow_id)
                 copy.is_copy = True
+                copy.has_store = self.worker.client.settings.store is not None
                 return copy
 
             copy = renew()
             try:
                 if not error:
                     feed(copy, events, renew)
-                    copy.room.learn(sum(event.ByteSize() for event in events), is_exact=True)
+                    copy.room.learn(byte_count, is_exact=True)
             except KeyboardInterrupt:
                 raise
             except BaseException as mistake:  # noqa: BLE001
@@ -173,12 +187,12 @@ class Runs:
             if error or not any(isinstance(one, Step) for one in copy.recorded.values()):
                 copy.evict()
             else:
-                self.cache.put(f"copy {workflow_id}", Entry(copy, copy.room.byte_count))
+                self.cache.put(f"copy {workflow_id}", Entry(copy, copy.room.byte_count, large_byte_count=large_byte_count))
             if later := self.replays.pop((workflow_id, run_id)):
                 self.begin_replay(workflow_id, run_id, later)
 
         self.replays[workflow_id, run_id] = []
-        self.after(self.history(pb.WorkflowExecution(workflow_id=workflow_id, run_id=run_id)), loaded)
+        self.after(load(), loaded)
 
     def find_step(self, task: pb.PollActivityTaskQueueResponse, then: Callable[[Step | BaseException], None]) -> None:
         """A retry may reach any worker. One that lacks the step's closure gets it by a replay."""
@@ -211,13 +225,22 @@ class Runs:
         self.replay(workflow_id, "", replayed)
 
     def take_query(self, task: pb.PollWorkflowTaskQueueResponse) -> None:
-        def answer(run: Run, error: BaseException | None) -> None:
-            result = query_result(run, task.query, error)
+        async def load() -> None:
+            await self.large.load_requests(task.workflow_execution.workflow_id, [await self.worker.channel.decode(task.query)])
+
+        async def respond(run: Run, result: pb.WorkflowQueryResult) -> None:
+            try:
+                await self.large.offload(run.workflow_id, result)
+            except Exception as error:  # noqa: BLE001
+                result = query_result(run, task.query, error)
             request = pb.RespondQueryTaskCompletedRequest(
                 task_token=task.task_token, completed_type=result.result_type, error_message=result.error_message,
                 query_result=result.answer if result.HasField("answer") else None,
             )  # fmt: skip
-            self.after(self.worker.client.call(pb.RespondQueryTaskCompleted, request), lambda *_: None)
+            await self.worker.client.call(pb.RespondQueryTaskCompleted, request)
+
+        def answer(run: Run, error: BaseException | None) -> None:
+            self.after(respond(run, query_result(run, task.query, error)), lambda *_: None)
 
         def decoded(_: object, error: BaseException | None) -> None:
             entry, events = self.cache.entries.get(task.workflow_execution.run_id), task.history.events
@@ -227,4 +250,4 @@ class Runs:
                 names = task.workflow_execution
                 self.replay(names.workflow_id, names.run_id, lambda run, failure: answer(run, error or failure))
 
-        self.after(self.worker.channel.decode(task.query), decoded)
+        self.after(load(), decoded)

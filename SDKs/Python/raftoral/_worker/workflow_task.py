@@ -13,6 +13,7 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import payloads_of
 from .._wire.failures import new_failure
+from .._wire.references import REFERENCE_ENCODING
 from .._wire.rules import Rules
 from .cache import Entry
 from .owners import TaskOwner
@@ -70,7 +71,9 @@ class WorkflowTask:
         self.entry = entry or Entry(runs.new_run(task.workflow_execution))
 
     def begin(self) -> None:
-        if self.task.next_page_token or self.worker.client.settings.codec or self.entry.started_id is None and self.first_id > 1:
+        is_partial = self.task.next_page_token or self.entry.started_id is None and self.first_id > 1
+        has_reference = self.worker.channel.has_seen_reference and REFERENCE_ENCODING in self.task.SerializeToString()
+        if is_partial or has_reference or self.entry.large_byte_count or self.worker.client.settings.codec:
             self.runs.after(self.load(), self.decide)
         else:
             self.decide(self.events, None)
@@ -82,7 +85,12 @@ class WorkflowTask:
         if self.entry.started_id is None and self.first_id > 1:
             # The task's own events may not be stored yet.
             events[:0] = (await self.runs.history(task.workflow_execution))[: self.first_id - 1]
-        return [event for event in events if event.event_id <= task.started_event_id]
+        events = [event for event in events if event.event_id <= task.started_event_id]
+        entry, large = self.entry, self.runs.large
+        unread = (event for event in events if event.event_id > entry.run.read_id)
+        entry.large_byte_count = await large.load(entry.run.workflow_id, unread, entry.large_byte_count)
+        await large.load_requests(entry.run.workflow_id, [*task.messages, *task.queries.values()])
+        return events
 
     def decide(self, events: list[pb.HistoryEvent], error: BaseException | None) -> None:
         if error:
@@ -103,7 +111,7 @@ class WorkflowTask:
             raise
         except BaseException as mistake:  # noqa: BLE001
             return self.fail(mistake)
-        if self.worker.client.settings.codec or self.pausing:
+        if self.worker.client.settings.codec or self.pausing or run.has_store and self.worker.channel.transfers.is_large(completion):
             self.runs.after(self.prepare(completion), self.send)
         else:
             self.send(completion, None)
@@ -192,12 +200,18 @@ class WorkflowTask:
     async def prepare(self, completion: Completion) -> Completion:
         if self.pausing:
             await self.worker.client.require_pauses(f"the step {self.pausing.id}", self.worker.lease, self.pausing.is_bound)
-        return await self.encode(completion) if self.worker.client.settings.codec else completion
+        run = self.entry.run
+        # A worker of release 0.5 may take over a run of format 1, and cannot read references.
+        if run.has_store and run.rules.format > 1:
+            await self.runs.large.offload(run.workflow_id, completion)
+        return await self.encode(completion) if self.worker.client.settings.codec or run.has_store else completion
 
     async def encode(self, completion: Completion) -> Completion:
         # The server would fail the run for a payload that is too large.
-        for payload in payloads_of(await self.worker.channel.encode(completion), []):
+        for payload in payloads_of(await self.worker.channel.encode_inline(completion), []):
             values.check_size(payload, "an encoded value", self.worker.client.limits.payload_bytes - 16)
+        for command in completion.commands if self.entry.run.has_store else ():
+            values.check_size(command, "a command", self.worker.client.limits.payload_bytes)
         return completion
 
     def send(self, completion: Completion, error: BaseException | None) -> None:
@@ -217,6 +231,8 @@ class WorkflowTask:
             if error.code == "INVALID_ARGUMENT" and "UnhandledCommand" not in error.message or error.code in _REFUSALS:
                 self.worker.report(self.entry.run.workflow_id, error)
             return self.end(keeps_run=False)
+        if self.runs.large.kept:
+            self.runs.large.forget(self.entry.run.workflow_id)
         for task in answer.activity_tasks:
             step = self.eager.get(task.activity_id)
             self.worker.steps.take(task, self.sent, step and step.prepare(task))

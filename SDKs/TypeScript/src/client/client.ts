@@ -15,7 +15,16 @@ import {
 import { convert } from "../wire/codec";
 import { RARE_PING_MILLISECONDS } from "../wire/peers";
 import { decode, encode, type Init } from "../wire/protobuf";
-import type { GetWorkerLimitsResponse, HistoryEvent, Messages, Payloads, WorkflowExecution } from "../wire/schema";
+import { OBJECT_BYTE_COUNT_MAX } from "../wire/references";
+import {
+  EventType,
+  type GetWorkerLimitsResponse,
+  type HistoryEvent,
+  HistoryEventFilterType,
+  type Messages,
+  type Payloads,
+  type WorkflowExecution,
+} from "../wire/schema";
 import type { Settings } from "../wire/settings";
 import { checkSize, sizeOf } from "../wire/values";
 
@@ -40,6 +49,15 @@ type Waiting = { execution?: Execution; workflowExecution?: Execution; updateRef
 
 export function codeOf(error: unknown): string {
   return error instanceof CallError ? error.code : "";
+}
+
+/** Whether the caller reads the large values of this response. */
+function isOutcome(name: MethodName, request: unknown, answer: unknown): boolean {
+  if (name === "QueryWorkflow" || name === "UpdateWorkflowExecution" || name === "PollWorkflowExecutionUpdate") return true;
+  if ((request as RequestOf<"GetWorkflowExecutionHistory">).historyEventFilterType !== HistoryEventFilterType.CLOSE_EVENT)
+    return false;
+  const [last] = (answer as AnswerOf<"GetWorkflowExecutionHistory">).history.events;
+  return last?.eventType !== EventType.WORKFLOW_EXECUTION_CONTINUED_AS_NEW;
 }
 
 export class Client {
@@ -93,6 +111,7 @@ export class Client {
     try {
       this.limits = await this.ask("GetWorkerLimits", {}, { timeout: 3_000, patience, signal });
       this.isRaftoral = true;
+      this.channel.transfers.payloadByteCountMax = this.limits.payloadBytes;
       this.pingEvery(0);
     } catch (error) {
       this.relearnAt = performance.now() + RELEARN_MILLISECONDS;
@@ -128,7 +147,8 @@ export class Client {
 
   /** With a codec, `seal` checks the size. */
   checked(packed: Payloads, what: string): Payloads {
-    if (!this.settings.codec) checkSize(sizeOf(packed), what, this.limits.payloadBytes);
+    if (this.settings.store) checkSize(sizeOf(packed), what, OBJECT_BYTE_COUNT_MAX);
+    else if (!this.settings.codec) checkSize(sizeOf(packed), what, this.limits.payloadBytes);
     return packed;
   }
 
@@ -143,14 +163,22 @@ export class Client {
     return encode(sender.type, request as never, further ?? sender.fields);
   }
 
-  /** Passes an encoded request through the codec. */
-  seal(name: MethodName, data: Buffer): Buffer | Promise<Buffer> {
+  /** Passes an encoded request through the codec, and moves its large values to the store unless `isInline`. */
+  seal(name: MethodName, data: Buffer, isInline = false): Buffer | Promise<Buffer> {
+    if (!isInline && this.channel.transfers.isLarge(data))
+      return this.offload(name, data).then((rest) => this.seal(name, rest, true));
     if (!this.settings.codec) return data;
     const type = `${name}Request` as const;
     const request = decode(type, data);
     return convert(type, request, this.settings.codec, "encode", this.limits.payloadBytes - 16).then(() => encode(type, request));
   }
 
+  private offload(name: MethodName, data: Buffer, signal?: AbortSignal): Promise<Buffer> {
+    const effort = { patience: this.settings.timeout, check: () => signal?.throwIfAborted() };
+    return this.channel.transfers.offload(`${name}Request`, data, effort);
+  }
+
+  /** Leaves references as they are. */
   async unseal<N extends keyof Messages>(name: N, message: Messages[N]): Promise<void> {
     if (this.settings.codec) await convert(name, message, this.settings.codec, "decode");
   }
@@ -168,6 +196,14 @@ export class Client {
     }
     const answer = await this.channel.send(name, await this.seal(name, this.encode(name, request)), options);
     await this.unseal(`${name}Response`, answer);
+    if (this.channel.hasSeenReference && isOutcome(name, request, answer)) {
+      const effort = { patience: this.settings.timeout, check: () => options.signal?.throwIfAborted() };
+      await this.channel.transfers.resolve(`${name}Response`, answer, effort).catch((error) => {
+        // An update has acted, although its caller gets no result.
+        if (error instanceof CallError) errorsInDoubt.add(error);
+        throw error;
+      });
+    }
     return answer;
   }
 
@@ -179,6 +215,10 @@ export class Client {
   async wait<N extends MethodName>(name: N, request: Init<RequestOf<N>>, signal?: AbortSignal): Promise<AnswerOf<N>> {
     const { execution, workflowExecution, updateRef } = request as Waiting;
     const run = execution ?? workflowExecution ?? updateRef?.workflowExecution;
+    if (this.settings.store && name === "UpdateWorkflowExecution") {
+      // All repetitions of the call share one upload.
+      request = decode("UpdateWorkflowExecutionRequest", await this.offload(name, this.encode(name, request), signal)) as never;
+    }
     for (let wasEnded = false; ; wasEnded = true) {
       try {
         // A proxy ends a long wait as it reports a dead cluster. A call that does not wait tells them apart.

@@ -172,7 +172,7 @@ export class Run extends RunState {
     }
     return {
       commandType: api.CommandType.FAIL_WORKFLOW_EXECUTION,
-      failWorkflowExecutionCommandAttributes: { failure: failureOf(cause, this.rules) },
+      failWorkflowExecutionCommandAttributes: { failure: failureOf(cause, this.rules, 0, this.hasStore) },
     };
   }
 

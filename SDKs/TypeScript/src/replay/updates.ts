@@ -76,7 +76,11 @@ export class Updates {
       const cause = intended(error);
       if (!cause) return this.run.stall(error);
       const isCancelled = cause instanceof Cancelled;
-      outcome = { failure: isCancelled ? ending("Cancelled", "the run was cancelled") : failureOf(cause, this.run.rules) };
+      outcome = {
+        failure: isCancelled
+          ? ending("Cancelled", "the run was cancelled")
+          : failureOf(cause, this.run.rules, 0, this.run.hasStore),
+      };
     }
     scope.hasEnded = true;
     this.runningCount--;
@@ -119,7 +123,7 @@ export class Updates {
           rejectedRequestSequencingEventId: eventId,
           rejectedRequest: request,
         };
-        answers.push(message(id, "Rejection", { ...names, failure: failureOf(error, run.rules) }));
+        answers.push(message(id, "Rejection", { ...names, failure: failureOf(error, run.rules, 0, run.hasStore) }));
         continue;
       }
       record(message(id, "Acceptance", { acceptedRequestMessageId: messageId, acceptedRequestSequencingEventId: eventId }));

@@ -8,10 +8,12 @@ import { type Link, type Stream, UNSENT } from "./link";
 import { Pace, POLL_METHODS, SLOW_MILLISECONDS, UNPACED_METHODS } from "./pace";
 import { Peers } from "./peers";
 import { decode } from "./protobuf";
+import { REFERENCE_ENCODING } from "./references";
 import type { Messages } from "./schema";
 import type { Settings } from "./settings";
 import { refusesSize } from "./statuses";
 import { Roster } from "./tables";
+import { Transfers } from "./transfers";
 
 // The connections of one client. Further calls wait for room.
 const LINK_COUNT_MAX = 200;
@@ -65,6 +67,7 @@ const PATHS: Record<string, string> = {
   UnlockTimeSkipping: "/temporal.api.testservice.v1.TestService/UnlockTimeSkipping",
   Sleep: "/temporal.api.testservice.v1.TestService/UnlockTimeSkippingWithSleep",
 };
+const REFERENCE_MARK = Buffer.from(REFERENCE_ENCODING);
 const ANSWERS: Record<string, keyof Messages> = {};
 
 /** Each attempt sends the same bytes, and so the same request id. */
@@ -108,6 +111,7 @@ class Call {
       return;
     }
     this.channel.unavailableCount = this.channel.changeCount = 0;
+    this.channel.hasSeenReference ||= content.includes(REFERENCE_MARK);
     try {
       ANSWERS[this.name] ??= `${this.name}Response`;
       this.resolve(decode(ANSWERS[this.name], content) as never);
@@ -167,6 +171,9 @@ export class Channel {
   readonly peers = new Peers(this.settings);
   readonly calls = new Roster<Call>();
   readonly pace = new Pace();
+  readonly transfers = new Transfers(this.settings);
+  /** Until a response may have had one, nothing searches messages for references. */
+  hasSeenReference = false;
   switchAnnounced = -Infinity;
   turn = 0;
   unavailableCount = 0;
@@ -190,7 +197,7 @@ export class Channel {
   }
 
   close(): void {
-    this.isClosed = true;
+    this.isClosed = this.transfers.isClosed = true;
     clearInterval(this.timer);
     for (const call of this.calls) call.cancel();
     for (const link of [...this.links, ...this.formerLinks]) link.close();

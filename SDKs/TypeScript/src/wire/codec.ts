@@ -3,6 +3,7 @@
 import { UsageError } from "../errors";
 import type { Codec } from "../options";
 import { decode, encode, type Fields, type Init, Kind, Shape, typeOf } from "./protobuf";
+import { REFERENCE_ENCODING } from "./references";
 import type { Any, Header, MarkerRecordedEventAttributes, Messages, Payload } from "./schema";
 import { checkSize, encodingOf, JSON_PLAIN, NOTES_KEY, PIN_MARKER, SEALED_NOTES_KEY } from "./values";
 
@@ -14,30 +15,41 @@ const ENTRY_BYTE_COUNT = 32;
 // The server or other SDKs read these.
 const PLAIN = ["SearchAttributes", "Memo", "UserMetadata"];
 
-/** For each `Any`, it adds a function to `repacks` that encodes its content again. */
-function* payloadsOf(name: string, message: unknown, repacks: (() => void)[]): Generator<Payload, void, undefined> {
+/**
+ * For each `Any`, it adds a function to `repacks` that encodes its content again.
+ * All values can move to a store, except the inputs of activities: Temporal's SDKs cannot read a reference.
+ */
+export function* payloadsOf(
+  name: string,
+  message: unknown,
+  repacks: (() => void)[],
+  which: "values" | "movable" | "references" = "values",
+): Generator<Payload, void, undefined> {
   if (name === "Payload") {
-    if (message && !encodingOf(message as Payload).startsWith("raftoral/")) yield message as Payload;
+    if (!message) return;
+    const encoding = encodingOf(message as Payload);
+    if (which === "references" ? encoding === REFERENCE_ENCODING : !encoding.startsWith("raftoral/")) yield message as Payload;
   } else if (name === "Header") {
-    for (const key of [SIGNALS_HEADER, KEYS_HEADER]) yield* payloadsOf("Payload", (message as Header).fields[key], repacks);
+    for (const key of [SIGNALS_HEADER, KEYS_HEADER])
+      yield* payloadsOf("Payload", (message as Header).fields[key], repacks, which);
   } else if (name === "RecordMarkerCommandAttributes" || name === "MarkerRecordedEventAttributes") {
     // No other marker holds a value of the user.
     const { markerName, details } = message as MarkerRecordedEventAttributes;
-    if (markerName === PIN_MARKER) yield* details.value?.payloads ?? [];
+    if (markerName === PIN_MARKER) yield* payloadsOf("Payloads", details.value ?? {}, repacks, which);
   } else if (name === "Any") {
     const box = message as Any;
     const kind = box.typeUrl.split("/temporal.api.update.v1.")[1] as "Request" | undefined;
     if (!kind) return;
     const content = decode(kind, box.value);
     repacks.push(() => Object.assign(box, { value: encode(kind, content) }));
-    yield* payloadsOf(kind, content, repacks);
-  } else if (!PLAIN.includes(name)) {
+    yield* payloadsOf(kind, content, repacks, which);
+  } else if (!PLAIN.includes(name) && !(which === "movable" && name === "ScheduleActivityTaskCommandAttributes")) {
     for (const [key, value] of Object.entries(message as Fields)) {
       const field = typeOf(name).byName.get(key);
       const item = field?.shape === Shape.map ? field.type.byName.get("value") : field;
       if (item?.kind !== Kind.message) continue;
       for (const part of field?.shape ? Object.values(value as Fields) : [value])
-        yield* payloadsOf(item.type.name, part, repacks);
+        yield* payloadsOf(item.type.name, part, repacks, which);
     }
   }
 }

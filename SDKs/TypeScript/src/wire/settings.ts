@@ -6,10 +6,11 @@ import { TextDecoder } from "node:util";
 import { UsageError } from "../errors";
 import type { Codec, ConnectOptions, Logger } from "../options";
 import { milliseconds } from "./durations";
+import { openStore } from "./stores";
 import type { Tracing } from "./traces";
 
 export const CONNECT_OPTIONS =
-  "namespace tls tlsCa tlsCert tlsKey tlsServerName token tokenFile codec transport timeout lazy tracing logger".split(" ");
+  "namespace tls tlsCa tlsCert tlsKey tlsServerName token tokenFile codec store transport timeout lazy tracing logger".split(" ");
 
 /** Plain JavaScript would ignore a misspelt option. */
 export function checkNames(options: object, known: readonly string[]): void {
@@ -56,6 +57,7 @@ export class Settings {
   readonly transport = this.given("transport") ?? "builtin";
   readonly timeout = milliseconds(this.options.timeout ?? "60s");
   readonly codec: Codec | undefined = this.options.codec;
+  readonly store = openStore(this.options.store);
   readonly tracing = this.options.tracing as Tracing | undefined;
   readonly logger: Logger = this.options.logger ?? console;
 

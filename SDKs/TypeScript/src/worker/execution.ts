@@ -176,7 +176,7 @@ export class Execution {
       if (this.abortion) return this.aborted();
       this.news = "failure";
       logger.warn(`${lease} has failed:`, error);
-      return { failure: newFailure(error, step.run.rules) };
+      return { failure: newFailure(error, step.run.rules, 0, step.run.hasStore) };
     }
     this.body = undefined;
     this.news = "result";
@@ -233,6 +233,7 @@ export class Execution {
   }
 
   abort(reason: keyof typeof REASONS, awaitsBody = false): void {
+    if (reason === "shutdown") this.lease.limitUpload();
     // A cancelled or bound body may still act, so a compensation has to wait for its end or for its lease.
     const isBound = this.step?.isBound && !this.lease.isVoid;
     const mustWait = awaitsBody || isBound || reason === "cancelled" || (reason === "shutdown" && this.abortion === "cancelled");

@@ -18,6 +18,8 @@ export class Lease {
   isVoid = false;
   /** As `confirmed`, but it also counts the heartbeats that found the lease void. */
   answered = this.confirmed;
+  /** When the upload of its outcome is given up. */
+  uploadUntil = Infinity;
   /** The newest heartbeat, while it is open. */
   private open?: { turn: number; ticked: number; waited: number };
 
@@ -45,6 +47,11 @@ export class Lease {
     if (this.isLast() && this.task.retryPolicy.nonRetryableErrorTypes.includes(PAUSE_ENTRY) && limits.pausesSteps) return true;
     // The groups stop one after the other, so this attempt's group may have answered after the announcement.
     return channel.switchAnnounced > this.confirmed - this.milliseconds && now - this.confirmed < SWITCH_MILLISECONDS_MAX;
+  }
+
+  /** A stopping worker waits for `timeout`. The second half is for the pause, without which the body would run again. */
+  limitUpload(): void {
+    this.uploadUntil = Math.min(this.uploadUntil, performance.now() + this.client.settings.timeout / 2);
   }
 
   /** Returns whether a heartbeat is due. */

@@ -11,6 +11,7 @@ import { BATCH_COUNT_MARK } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import type { Failure, Payloads } from "../wire/schema";
 import { SMALL_BYTE_COUNT_MAX } from "../wire/uplink";
+import { checkSize, sizeOf } from "../wire/values";
 import type { Lease } from "./lease";
 
 /** The server does not count an attempt whose failure has this source. */
@@ -48,22 +49,43 @@ function shortened(failure: Init<Failure>, error: unknown): Outcome {
   return { failure: { message, source, timeoutFailureInfo, applicationFailureInfo: info && { ...info, details: undefined } } };
 }
 
-async function sealed({ client }: Lease, name: ReportName, data: Buffer): Promise<Buffer> {
+/** Also pauses a step that has failed, because an outage must not change the details that its function gets. */
+class Overdue extends UsageError {}
+
+/** A worker of release 0.5 may take over a run of format 1, and cannot read references. */
+function hasStore({ client }: Lease, step?: Step): boolean {
+  return client.settings.store !== undefined && step !== undefined && step.run.rules.format > 1;
+}
+
+/** Outlasts any outage of the store, while heartbeats keep the attempt. */
+function upload(lease: Lease, name: ReportName, data: Buffer): Promise<Buffer> {
+  const check = (): void => {
+    if (lease.isVoid) lease.limitUpload();
+    if (performance.now() <= lease.uploadUntil) return;
+    throw new Overdue("the attempt has ended before the store took the value: check the store and the worker's log");
+  };
+  return lease.client.channel.transfers.offload(`${name}Request`, data, { patience: Infinity, check });
+}
+
+async function sealed(lease: Lease, name: ReportName, data: Buffer, step?: Step): Promise<Buffer> {
+  const { client } = lease;
   for (let count = 0; ; count++) {
     try {
+      if (hasStore(lease, step)) data = await upload(lease, name, data);
       // A codec that fails may have changed its arguments.
-      return await client.seal(name, Buffer.from(data));
+      return await client.seal(name, Buffer.from(data), true);
     } catch (error) {
-      if (count === CODEC_RETRY_MILLISECONDS.length || error instanceof UsageError) throw error;
+      if (count === CODEC_RETRY_MILLISECONDS.length || error instanceof UsageError || client.channel.isClosed) throw error;
       await sleep(CODEC_RETRY_MILLISECONDS[count]);
     }
   }
 }
 
 /** Takes room in the history, or returns why the result does not fit. */
-function admit({ client }: Lease, step: Step, result: Payloads, byteCount: number): unknown {
+function admit(lease: Lease, step: Step, result: Payloads, byteCount: number): unknown {
+  const { client } = lease;
   try {
-    client.checked(result, "the result");
+    if (!client.settings.codec && !hasStore(lease, step)) checkSize(sizeOf(result), "the result", client.limits.payloadBytes);
   } catch (error) {
     return error;
   }
@@ -86,7 +108,7 @@ async function send(lease: Lease, outcome: Outcome, step?: Step, batchCount = 0)
   const identity = result && batchCount && client.identity + BATCH_COUNT_MARK + batchCount;
   const sender = identity ? client.encode(name, { namespace: client.settings.namespace, identity }, Buffer.of()) : undefined;
   let data = client.encode(name, { taskToken: task.taskToken, result, failure }, sender);
-  if (client.settings.codec) data = await sealed(lease, name, data);
+  if (client.settings.codec || client.channel.transfers.isLarge(data)) data = await sealed(lease, name, data, step);
   if (result && step && admit(lease, step, result, data.length)) {
     // An operator may have raised the limit.
     await client.learnLimits();
@@ -114,6 +136,6 @@ async function send(lease: Lease, outcome: Outcome, step?: Step, batchCount = 0)
 export function deliver(lease: Lease, outcome: Outcome, step?: Step, batchCount = 0): Promise<Outcome> {
   return send(lease, outcome, step, batchCount).catch((error: unknown) => {
     if (isOver(lease, error) || !(outcome.result || outcome.failure)) throw error;
-    return send(lease, outcome.failure ? shortened(outcome.failure, error) : unstorable(error));
+    return send(lease, outcome.failure && !(error instanceof Overdue) ? shortened(outcome.failure, error) : unstorable(error));
   });
 }

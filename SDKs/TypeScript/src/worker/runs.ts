@@ -7,11 +7,12 @@ import { Step, ticketOf } from "../replay/operations";
 import { Run } from "../replay/run";
 import { Variables } from "../replay/variables";
 import { duration } from "../wire/durations";
-import { has, type Init } from "../wire/protobuf";
+import { decode, encode, has, type Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { Table } from "../wire/tables";
 import { Cache } from "./cache";
 import { Disturbances } from "./disturbances";
+import { LargeValues } from "./large";
 import { COMPLETE, queryResult, Turn, type TurnHost, type WorkflowTask } from "./turn";
 
 // Workflow tasks that a worker has at a time.
@@ -29,6 +30,7 @@ export class Runs {
   /** The stores around `serve`, with which each function begins. */
   readonly variables = new Variables();
   readonly cache = new Cache(this.worker.options.cache);
+  readonly large = new LargeValues(this.worker.client);
   readonly turns = new Table<string, Turn>();
   readonly disturbances = new Disturbances(this.worker);
   /** The encoded fields that all completions have, without and with the cache. */
@@ -65,6 +67,7 @@ export class Runs {
   }
 
   releaseQuiet(now: number): void {
+    this.large.expire(now);
     for (const [runId, { seen }] of this.shortcuts) if (now - seen > SHORTCUT_MILLISECONDS) this.release(runId);
   }
 
@@ -103,10 +106,12 @@ export class Runs {
 
   private async copy(workflowId: string, runId: string): Promise<Run> {
     const run = new Run(this.worker, workflowId, true);
+    run.hasStore = this.worker.client.settings.store !== undefined;
     try {
       const events = await this.worker.client.history({ execution: { workflowId, runId } });
+      const largeByteCount = await this.large.load(workflowId, events);
       await isolated(() => feed(run, events), this.variables);
-      if (!runId) this.cache.put(`copy ${workflowId}`, { run, byteCount: run.room.byteCount, startedId: 0 });
+      if (!runId) this.cache.put(`copy ${workflowId}`, { run, byteCount: run.room.byteCount, largeByteCount, startedId: 0 });
     } catch (error) {
       run.stall(error);
     }
@@ -136,13 +141,18 @@ export class Runs {
   private async takeQuery(task: WorkflowTask): Promise<void> {
     const { workflowId, runId } = task.workflowExecution;
     const error = await this.worker.client.unseal("WorkflowQuery", task.query).catch((thrown: unknown) => thrown);
+    await this.large.loadRequest(workflowId, "WorkflowQuery", task.query);
     const entry = this.cache.entries.get(runId);
     const isCurrent = entry && !task.history.events.length && entry.startedId === task.previousStartedEventId;
     const run = isCurrent && !entry.run.mistake ? entry.run : await this.replay(workflowId, runId);
-    const { resultType, answer, errorMessage } = await isolated(
-      async () => queryResult(run, task.query, error ?? run.mistake),
-      this.variables,
-    );
+    let result = await isolated(async () => queryResult(run, task.query, error ?? run.mistake), this.variables);
+    if (this.worker.client.settings.store) {
+      result = await this.large.offload(workflowId, "WorkflowQueryResult", encode("WorkflowQueryResult", result)).then(
+        (data) => decode("WorkflowQueryResult", data),
+        (problem) => queryResult(run, task.query, problem),
+      );
+    }
+    const { resultType, answer, errorMessage } = result;
     await this.worker.client.ask("RespondQueryTaskCompleted", {
       taskToken: task.taskToken,
       completedType: resultType,

@@ -14,10 +14,12 @@ import { Run } from "../replay/run";
 import type { Variables } from "../replay/variables";
 import { newFailure } from "../wire/failures";
 import type { Init } from "../wire/protobuf";
+import { INLINE_BYTE_COUNT_MAX } from "../wire/references";
 import * as api from "../wire/schema";
 import type { Table } from "../wire/tables";
 import type { Cache, Entry } from "./cache";
 import { type Disturbances, expose, RECURRENCE_MILLISECONDS_MAX } from "./disturbances";
+import type { LargeValues } from "./large";
 
 // The steps, children and sent signals that a run has open. Further ones wait in the worker.
 const OPEN_WORK_COUNT_MAX = 1_000;
@@ -51,6 +53,7 @@ interface Shared {
   readonly worker: TurnHost;
   readonly variables: Variables;
   readonly cache: Cache;
+  readonly large: LargeValues;
   readonly turns: Table<string, Turn>;
   readonly disturbances: Disturbances;
   readonly plainFields: Buffer;
@@ -63,7 +66,8 @@ interface Shared {
 function newEntry({ worker, disturbances, variables }: Shared, { workflowId, runId }: api.WorkflowExecution): Entry {
   const run = new Run(worker, workflowId);
   run.onDisturbed = (error) => variables.enter(() => disturbances.add(run, runId, error));
-  return { run, byteCount: 0, startedId: 0 };
+  run.hasStore = worker.client.settings.store !== undefined;
+  return { run, byteCount: 0, largeByteCount: 0, startedId: 0 };
 }
 
 /** A function can throw a value whose properties throw in turn. That must not end the worker. */
@@ -74,6 +78,11 @@ function readable(thrown: unknown): unknown {
   } catch {
     return new UsageError("the function has thrown a value that cannot be read: throw an Error whose message is a string");
   }
+}
+
+/** The most that a value of this size adds to the history. */
+function inHistory(run: Run, byteCount: number): number {
+  return run.hasStore && run.rules.format > 1 ? Math.min(byteCount, INLINE_BYTE_COUNT_MAX) : byteCount;
 }
 
 export function queryResult(run: Run, query: api.WorkflowQuery, error?: unknown): Init<api.WorkflowQueryResult> {
@@ -116,11 +125,15 @@ export class Turn {
     try {
       const isWhole = !task.nextPageToken.length && !client.settings.codec && (this.entry.startedId || this.firstId === 1);
       const events = isWhole ? task.history.events : await this.load();
+      if (client.channel.hasSeenReference) await runs.large.loadTask(task, events, this.entry);
       const feed = this.feedOf(events);
       const completion = (await isolated(() => this.decide(feed), runs.variables)) ?? (await this.resume(feed));
       if (this.pausing) await client.requirePauses(`the step ${this.pausing.id}`, worker.app.lease, this.pausing.isBound);
       const common = runs.cache.countMax && !worker.isStopping ? runs.stickyFields : runs.plainFields;
-      const data = await client.seal(COMPLETE, client.encode(COMPLETE, completion, common));
+      const { run } = this.entry;
+      const whole = client.encode(COMPLETE, completion, common);
+      const isLarge = run.hasStore && client.channel.transfers.isLarge(whole);
+      const data = await (isLarge ? runs.large.sealCompletion(run, whole) : client.seal(COMPLETE, whole));
       sent = performance.now();
       const options = { timeout: COMPLETION_MILLISECONDS, patience: worker.app.lease };
       if (this.eagerCount && client.limits.pausesSteps) {
@@ -212,7 +225,7 @@ export class Turn {
     let resultByteCount = 0;
     for (const operation of run.recorded.values()) {
       openCount += Number(operation.isWork);
-      resultByteCount += run.room.expected(operation);
+      resultByteCount += inHistory(run, run.room.expected(operation));
     }
     const canPause = this.worker.client.limits.pausesSteps;
     for (const operation of run.unsent) {
@@ -221,10 +234,11 @@ export class Turn {
         completion.forceCreateNewWorkflowTask = true;
         break;
       }
-      const expected = run.room.expected(operation);
+      const expected = inHistory(run, run.room.expected(operation));
+      const inputByteCount = operation instanceof Activity ? operation.inputByteCount : inHistory(run, operation.inputByteCount);
       const reserved = openCount && expected && resultByteCount + expected;
       // A deadline must begin, also while the work that it limits waits for room.
-      if (operation.isWork) isFull ||= !this.hasRoom(openCount, reserved + byteCount + operation.inputByteCount);
+      if (operation.isWork) isFull ||= !this.hasRoom(openCount, reserved + byteCount + inputByteCount);
       if (operation.isWork ? isFull : !this.hasRoom(openCount, byteCount)) continue;
       openCount += Number(operation.isWork);
       resultByteCount += expected;
@@ -252,6 +266,7 @@ export class Turn {
   }
 
   private accept(answer: api.RespondWorkflowTaskCompletedResponse, sent: number): void {
+    this.runs.large.kept.delete(this.entry.run.workflowId);
     for (const task of answer.activityTasks) this.worker.steps.take(task, sent, this.entry.run.open.get(task.activityId) as Step);
     if (this.withdrawn.length) this.worker.steps.withdraw(this.withdrawn);
     if (answer.workflowTask.taskToken.length) this.next ??= { task: answer.workflowTask, sent };

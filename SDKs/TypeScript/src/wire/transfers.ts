@@ -1,0 +1,223 @@
+// Moves the large values of a message to the store and back. They pass the codec here, which skips their references.
+
+import { CallError, UsageError } from "../errors";
+import type { Codec, Logger, Store } from "../options";
+import { Budget } from "./budget";
+import { convert, payloadsOf } from "./codec";
+import { STREAM_SIGNAL } from "./names";
+import { decode, encode, type Fields } from "./protobuf";
+import {
+  checksum,
+  INLINE_BYTE_COUNT_MAX,
+  newName,
+  OBJECT_BYTE_COUNT_MAX,
+  payloadOf,
+  type Reference,
+  referenceIn,
+} from "./references";
+import type { Messages, Payload } from "./schema";
+import { checkSize, sizeOf } from "./values";
+
+// The transfers of one connection. Further ones wait.
+const TRANSFER_COUNT_MAX = 16;
+// A transfer is given up after this time, plus what its bytes need at this rate.
+const [TRANSFER_MILLISECONDS, BYTES_PER_SECOND_MIN] = [60_000, 128 << 10];
+// The objects of one update, query or result.
+const MESSAGE_BYTE_COUNT_MAX = 4 * OBJECT_BYTE_COUNT_MAX;
+const [RETRY_MILLISECONDS_MIN, RETRY_MILLISECONDS_MAX] = [100, 10_000];
+const CHECK_MILLISECONDS = 100;
+// To replace a smaller value would save nothing.
+const REFERENCE_BYTE_COUNT = 256;
+
+/** Throws an error only once all have ended, so that a retry does not run beside them. */
+async function all(works: Promise<void>[]): Promise<void> {
+  for (const outcome of await Promise.allSettled(works)) if (outcome.status === "rejected") throw outcome.reason;
+}
+
+/** What a retry of the same work need not transfer again. */
+export class Transferred {
+  /** By the text of their references. */
+  readonly objects = new Map<string, Buffer>();
+  /** By the checksum before the codec, whose output may be random. */
+  readonly uploads = new Map<string, Reference>();
+  byteCount = 0;
+}
+
+export interface Effort {
+  /** For how many milliseconds a transfer is retried after its first failure. */
+  patience: number;
+  done?: Transferred;
+  /** Ends the transfer by throwing. */
+  check?: () => void;
+}
+
+/** The references in some messages. */
+export class Found {
+  readonly repacks: (() => void)[] = [];
+  readonly places: { payload: Payload; reference: Reference; key: string }[] = [];
+  byteCount = 0;
+
+  add(name: keyof Messages, message: unknown): this {
+    for (const payload of payloadsOf(name, message, this.repacks, "references")) {
+      const reference = referenceIn(payload);
+      this.places.push({ payload, reference, key: JSON.stringify(reference) });
+      this.byteCount += reference.size;
+    }
+    return this;
+  }
+}
+
+export class Transfers {
+  /** The server's limit for a list of values. */
+  payloadByteCountMax = 2 << 20;
+  isClosed = false;
+  private readonly slots = new Budget(TRANSFER_COUNT_MAX);
+
+  constructor(private readonly settings: { store?: Store; codec?: Codec; logger: Logger }) {}
+
+  /** The bytes that stay in one message. The rest of the limit is for what a codec adds. */
+  private get room(): number {
+    return (this.payloadByteCountMax * 3) / 4;
+  }
+
+  isLarge(data: Buffer): boolean {
+    return this.settings.store !== undefined && data.length > Math.min(INLINE_BYTE_COUNT_MAX, this.room);
+  }
+
+  /** Replaces the large values of an encoded message by references, each once its object is durable. */
+  async offload(name: keyof Messages, data: Buffer, effort: Effort): Promise<Buffer> {
+    if (!this.isLarge(data)) return data;
+    const message = decode(name, data);
+    // The readers of a stream need no store.
+    if (name === "RecordActivityTaskHeartbeatRequest" || (message as unknown as Fields).signalName === STREAM_SIGNAL) return data;
+    const repacks: (() => void)[] = [];
+    const sized = [...payloadsOf(name, message, repacks, "movable")].map((one) => ({ one, size: sizeOf({ payloads: [one] }) }));
+    const large: Payload[] = [];
+    let total = sized.reduce((sum, { size }) => sum + size, 0);
+    for (const { one, size } of sized.sort((a, b) => b.size - a.size)) {
+      if (size <= (total > this.room ? REFERENCE_BYTE_COUNT : INLINE_BYTE_COUNT_MAX)) break;
+      checkSize(size, "a value", OBJECT_BYTE_COUNT_MAX);
+      total -= size - REFERENCE_BYTE_COUNT;
+      large.push(one);
+    }
+    await all(large.map((payload) => this.replace(payload, effort)));
+    for (const repack of repacks) repack();
+    return encode(name, message as never);
+  }
+
+  private async replace(payload: Payload, effort: Effort): Promise<void> {
+    const { store, codec } = this.settings;
+    let data = encode("Payload", payload);
+    const key = await checksum(data);
+    let reference = effort.done?.uploads.get(key);
+    if (!reference) {
+      if (codec) {
+        const encoded = decode("Payload", data);
+        await convert("Payload", encoded, codec, "encode", OBJECT_BYTE_COUNT_MAX);
+        data = encode("Payload", encoded);
+      }
+      const [size, sha256] = [data.length, codec ? await checksum(data) : key];
+      reference = await this.retry(`upload a value of ${size} bytes`, size, effort, async () => {
+        const name = newName();
+        await store?.put(name, data);
+        return { name, size, sha256 };
+      });
+      effort.done?.uploads.set(key, reference);
+    }
+    Object.assign(payload, payloadOf(reference));
+  }
+
+  /** For a message other than a history. */
+  async resolve(name: keyof Messages, message: unknown, effort: Effort): Promise<void> {
+    const found = new Found().add(name, message);
+    if (found.byteCount > MESSAGE_BYTE_COUNT_MAX) {
+      throw new UsageError(`a message refers to ${found.byteCount} bytes, and may have ${MESSAGE_BYTE_COUNT_MAX}: send less`);
+    }
+    await this.fetch(found, effort);
+  }
+
+  /** Replaces all references by their values, or none. */
+  async fetch({ places, repacks }: Found, effort: Effort): Promise<void> {
+    const { codec } = this.settings;
+    const { done = new Transferred() } = effort;
+    if (!places.length) return;
+    const missing = new Map(places.filter(({ key }) => !done.objects.has(key)).map((one) => [one.key, one.reference]));
+    await all(
+      [...missing].map(async ([key, reference]) => {
+        const data = await this.download(reference, effort);
+        if (!done.objects.has(key)) done.byteCount += data.length;
+        done.objects.set(key, data);
+      }),
+    );
+    const loaded: Payload[] = [];
+    for (const { key } of places) {
+      const data = done.objects.get(key) as Buffer;
+      // A codec may change its arguments.
+      const payload = decode("Payload", codec ? Buffer.from(data) : data);
+      if (codec) await convert("Payload", payload, codec, "decode");
+      loaded.push(payload);
+    }
+    for (const [index, { metadata, data }] of loaded.entries()) Object.assign(places[index].payload, { metadata, data });
+    for (const repack of repacks) repack();
+  }
+
+  private async download({ name, size, sha256 }: Reference, effort: Effort): Promise<Buffer> {
+    const { store } = this.settings;
+    if (!store) {
+      throw new UsageError(`a value is in the object ${name}, but this process has no store: connect with the option \`store\``);
+    }
+    const data = await this.retry(`download the object ${name}`, size, effort, async () => store.get(name));
+    if (!data) {
+      const remedy = "restore it, and check that all processes use the same store";
+      throw new CallError("DATA_LOSS", `the object ${name} is missing from the store: ${remedy}`);
+    }
+    if (!ArrayBuffer.isView(data)) throw new UsageError(`the store's get has returned no bytes for ${name}: return a Uint8Array`);
+    if (data.length !== size || (await checksum(data)) !== sha256) {
+      throw new CallError("DATA_LOSS", `the object ${name} has changed in the store: restore its original content`);
+    }
+    return Buffer.from(data.buffer, data.byteOffset, data.length);
+  }
+
+  private async retry<T>(what: string, byteCount: number, effort: Effort, work: () => Promise<T>): Promise<T> {
+    const span = TRANSFER_MILLISECONDS + (1_000 * byteCount) / BYTES_PER_SECOND_MIN;
+    let until = Infinity;
+    for (let pause = RETRY_MILLISECONDS_MIN; ; pause = Math.min(2 * pause, RETRY_MILLISECONDS_MAX)) {
+      let problem: unknown = "it has timed out";
+      try {
+        const ended = await this.slots.spend(1, () => this.wait(span, effort, work));
+        if (ended) return ended.value;
+      } catch (error) {
+        problem = error;
+      }
+      this.check(effort);
+      const now = performance.now();
+      until = Math.min(until, now + effort.patience);
+      if (now >= until) throw new CallError("UNAVAILABLE", `cannot ${what} (${problem}): check the store and its permissions`);
+      this.settings.logger.warn(`cannot ${what}, and will retry: ${problem}`);
+      await this.wait(Math.min(pause, until - now), effort);
+    }
+  }
+
+  private check(effort: Effort): void {
+    if (this.isClosed) throw new CallError("CANCELLED", "the app has disconnected during a transfer");
+    effort.check?.();
+  }
+
+  /** Returns nothing if the time ends before the work. */
+  private wait<T>(milliseconds: number, effort: Effort, work?: () => Promise<T>): Promise<{ value: T } | undefined> {
+    const end = performance.now() + milliseconds;
+    let timer: NodeJS.Timeout;
+    return new Promise<{ value: T } | undefined>((resolve, reject) => {
+      this.check(effort);
+      work?.().then((value) => resolve({ value }), reject);
+      timer = setInterval(() => {
+        try {
+          this.check(effort);
+          if (performance.now() >= end) resolve(undefined);
+        } catch (error) {
+          reject(error);
+        }
+      }, CHECK_MILLISECONDS);
+    }).finally(() => clearInterval(timer));
+  }
+}

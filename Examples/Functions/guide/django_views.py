@@ -1,0 +1,16 @@
+"""The Django code of docs/functions/frameworks.md."""
+
+from django.db import transaction
+from raftoral.django import client, start_on_commit
+
+from .messages import app, purchase
+
+
+def place(order_id: str, cents: int) -> None:
+    with transaction.atomic():
+        # Save the order here. A rollback starts nothing.
+        start_on_commit(purchase.options(id=order_id), cents)
+
+
+def approve(order_id: str) -> None:
+    client(app).handle(purchase, order_id).signal("approval", True)

@@ -1,0 +1,49 @@
+"""Durable functions in Django. docs/functions/frameworks.md is the manual.
+
+With "raftoral.django" in `INSTALLED_APPS`, `manage.py raftoral_worker shop.functions.app` runs a worker.
+"""
+
+import uuid
+from typing import Any, ParamSpec
+
+from django.db import transaction
+
+from .._app import App, Function
+from .._client.blocking import BlockingClient
+from .._client.starts import pack_input, start
+from .._wire.settings import ConnectOptions
+from ._settings import options_for
+
+__all__ = ["client", "start_on_commit"]
+P = ParamSpec("P")
+# For how long a view retries a call by default. Gunicorn kills a process whose request takes 30 s.
+_TIMEOUT_SECONDS = 10
+_clients: dict[App, BlockingClient] = {}
+
+
+def client(app: App) -> BlockingClient:
+    """The app's shared client, with the options of the setting `RAFTORAL`: `client(app).handle(buy, "order-7").status()`."""
+    if app not in _clients:
+        options: dict[str, Any] = {"timeout": _TIMEOUT_SECONDS} | options_for(ConnectOptions)
+        made = app.connect_blocking(**options)
+        # Django's tests replace the database of the settings, and so the cluster, too.
+        made._find_test = lambda: next(reversed(app._tests), None)
+        _clients.setdefault(app, made)
+    return _clients[app]
+
+
+def start_on_commit(function: Function[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> str:
+    """Starts a run once the default database commits, or at once outside a transaction. Returns the run's id.
+
+    A rollback starts nothing. The arguments are read at once, so one that cannot be stored raises before the commit.
+    A failed start raises `CallError` after the commit. That, or a crash in between, leaves the committed rows without a run.
+    """
+    run_id = function._options.get("id", f"{function.name}-{uuid.uuid4()}")
+    shared, packed = client(function._app), pack_input(function, args, kwargs)
+
+    def begin() -> None:
+        caller = shared._thread
+        caller.run(start(caller.client, function.options(id=run_id), packed))
+
+    transaction.on_commit(begin)
+    return run_id

@@ -1,0 +1,50 @@
+"""`manage.py raftoral_worker`."""
+
+import argparse
+from typing import Any
+
+from django.core.management.base import BaseCommand, CommandError
+from django.db import connections
+from django.utils.module_loading import import_string
+
+from ...._app import App
+from ...._errors import CallError, UsageError
+from ...._worker.worker import ServeOptions
+from ..._settings import options_for
+
+# The default of `threads`. Each may hold a connection, and PostgreSQL has 100 for all processes.
+_THREAD_COUNT = 10
+
+
+def _thread_count() -> int:
+    """A step that waited for a pool would use up its attempts. One connection is left for the async ORM."""
+    pools = [getattr(connection, "pool", None) for connection in connections.all() if connection.vendor == "postgresql"]
+    return max(1, min([_THREAD_COUNT, *(pool.max_size - 1 for pool in pools if pool)]))
+
+
+class Command(BaseCommand):
+    help = "Executes the durable functions of an app until SIGINT or SIGTERM, with the options of the setting RAFTORAL."
+
+    def add_arguments(self, parser: argparse.ArgumentParser) -> None:
+        parser.add_argument("app", help="The dotted path of a raftoral.App, such as shop.functions.app.")
+        parser.add_argument("--threads", type=int, help="How many plain def steps run at once. Default: 10, or fewer with a pool.")
+        parser.add_argument("--only", action="append", metavar="QUEUE", help="Serve only this queue. May be repeated.")
+
+    def handle(self, *_: object, **given: Any) -> None:
+        remedy = "give the dotted path of a raftoral.App, such as shop.functions.app"
+        try:
+            app = import_string(given["app"])
+        except ImportError as error:
+            raise CommandError(f"cannot import {given['app']} ({error}): {remedy}") from error
+        if not isinstance(app, App):
+            raise CommandError(f"{given['app']} is a {type(app).__name__}: {remedy}")
+        options = options_for(ServeOptions) | {name: given[name] for name in ("threads", "only") if given[name] is not None}
+        options.setdefault("threads", _thread_count())
+        # Imports and system checks may have opened connections, which this thread never uses again.
+        connections.close_all()
+        self.stdout.write(f"Starting a worker for '{app.queue}' with {options['threads']} threads.")
+        self.stdout.flush()
+        try:
+            app.run(**options)
+        except (CallError, UsageError, ValueError) as error:
+            raise CommandError(str(error)) from error

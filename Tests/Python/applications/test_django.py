@@ -1,0 +1,92 @@
+"""Django on a real PostgreSQL: the connections of steps, the worker command, and views under gunicorn."""
+
+import json
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+import raftoral
+
+from support.nodes import PATIENCE, wait_for
+
+callers = raftoral.App("callers", lease=120)
+write = callers.remote("write", queue="notes")
+THREADS = pytest.param("--threads 4 --preload", marks=pytest.mark.variant)
+POOL = {"OPTIONS": {"pool": {"min_size": 1, "max_size": 3, "timeout": PATIENCE}}, "CONN_HEALTH_CHECKS": True}
+
+
+@pytest.fixture
+def site(deployment, postgres):
+    postgres.rows("DROP TABLE IF EXISTS notes; CREATE TABLE notes (id serial PRIMARY KEY, text text)")
+
+    def make(database=None, flags=""):
+        variables = {"DJANGO_SETTINGS_MODULE": "settings", "DATABASE": json.dumps(database or {}), "FLAGS": flags}
+        made = deployment(Path(__file__).with_name("django_site"), **variables, **postgres.variables)
+        return made, made.enter_context(callers.connect_blocking(made.address))
+
+    return make
+
+
+def notes(postgres):
+    return sorted(text for (text,) in postgres.rows("SELECT text FROM notes"))
+
+
+@pytest.mark.parametrize("database", [{}, {"CONN_MAX_AGE": None}, POOL], ids=["default", "persistent", "pool"])
+def test_a_burst_takes_few_connections_and_a_restart_costs_no_attempt(site, postgres, database):
+    deployed, client = site(database)
+    deployed.up("worker")
+    busy_count, idle_count = (3, 3) if database is POOL else (11, 0)
+    with postgres.connect() as blocker:
+        blocker.execute("LOCK notes")
+        runs = [client.start(write, "awaited", f"a{number}") for number in range(12)]
+        wait_for("an async step waits", lambda: postgres.sessions("wait_event_type = 'Lock'"))
+        runs += [client.start(write, "plain", f"p{number}") for number in range(14)]
+        wait_for("all threads wait", lambda: postgres.sessions("wait_event_type = 'Lock'") >= busy_count)
+        assert postgres.sessions() == busy_count
+    for run in runs:
+        run.result(timeout=PATIENCE)
+    wait_for("the idle worker has closed its connections", lambda: postgres.sessions() == idle_count)
+
+    # This step keeps the connection of the async ORM open.
+    client.start(write, "endless", "endless")
+    wait_for("the endless step", lambda: "endless" in notes(postgres))
+    postgres.stop()
+    postgres.start()
+    for kind in "plain", "awaited":
+        client.start(write, kind, kind).result(timeout=PATIENCE)
+    assert len(notes(postgres)) == len(set(notes(postgres))) == 29
+    deployed.stop("worker")
+
+
+def test_a_spoiled_connection_harms_neither_a_result_nor_the_next_step(site, postgres):
+    deployed, client = site()
+    deployed.commands["worker"] += " --threads 1"
+    deployed.up("worker")
+    with pytest.raises(raftoral.RunFailed, match="the transaction is open"):
+        client.start(write, "unfinished", "unfinished").result(timeout=PATIENCE)
+    for kind in "unclosable", "plain":
+        client.start(write, kind, kind).result(timeout=PATIENCE)
+    assert notes(postgres) == ["plain", "unclosable"]
+
+
+@pytest.mark.parametrize("flags", ["-k gevent", "-k gevent --preload -c patch.py", THREADS])
+def test_views_start_runs_after_the_commit_while_another_waits(site, postgres, flags):
+    deployed, client = site(flags=flags)
+    deployed.up()
+    with ThreadPoolExecutor(9) as browsers:
+        held = browsers.submit(deployed.http.get, "/hold")
+        wait_for("a view waits", lambda: notes(postgres) or held.done())
+        responses = list(browsers.map(deployed.http.get, [f"/commit/{number}" for number in range(8)]))
+        client.handle(callers.remote("wait", queue="notes"), "held").signal("go", 7)
+    assert [one.json() for one in responses] == [{"early": False, "dropped": False, "result": [str(n)]} for n in range(8)]
+    assert held.result().json() == {"result": 7}
+    web = deployed.running["web"]
+    deployed.stop("web")
+    assert "Traceback" not in web.err.text
+
+
+def test_the_command_explains_mistakes(site):
+    deployed, _ = site()
+    assert "notes.echo is a Function: give the dotted path" in deployed.run("! python -m django raftoral_worker notes.echo 2>&1")
+    deployed.edit("settings.py", '"grace"', '"GRACE"')
+    assert "RAFTORAL has no option 'GRACE'" in deployed.run("! python -m django raftoral_worker notes.app 2>&1")

@@ -15,15 +15,17 @@ import re
 import shutil
 from collections.abc import AsyncIterator, Callable, Mapping
 from pathlib import Path
-from typing import Any, Unpack
+from typing import Any, Self, Unpack
 
 from ._app import App
 from ._client.blocking import BlockingClient
+from ._client.loops import LoopThread
 from ._errors import UsageError
 from ._testing.histories import replay_file
 from ._testing.namespaces import own_namespace
+from ._testing.redirects import Redirect
 from ._testing.server import program
-from ._testing.strict import StrictClient, StrictWorker
+from ._testing.strict import StrictClient
 from ._wire.codec import Codec
 from ._wire.messages import Duration
 from ._wire.settings import Settings, check_names
@@ -46,6 +48,11 @@ class Environment:
 
 class BlockingEnvironment(BlockingClient):
     """What the fixture `durable` returns."""
+
+    def __enter__(self) -> Self:
+        # The code under test may call before the test does.
+        _ = self._thread
+        return self
 
     def skip(self, span: Duration) -> None:
         """The blocking form of `Environment.skip`."""
@@ -81,13 +88,17 @@ async def _server(namespace: str) -> AsyncIterator[str]:
 
 @contextlib.asynccontextmanager
 async def serve(
-    app: App, *others: App, steps: Replacements = None, **options: Unpack[ServeOptions]
+    app: App, *others: App, steps: Replacements = None, redirect_all: bool = False, **options: Unpack[ServeOptions]
 ) -> AsyncIterator[Environment]:
-    """Starts a test server, and serves the apps. `steps` maps the names of steps or their functions to mocks."""
+    """Starts a test server, and serves the apps. `steps` maps the names of steps or their functions to mocks.
+
+    Meanwhile, the apps' own connections without an address lead to this server. With `redirect_all`, so do those with one.
+    """
     check_names(options, ServeOptions)
     async with contextlib.AsyncExitStack() as stack:
         # The variables of a real cluster must not reach a test.
         given: Any = {"namespace": "default", "tls": False, "token": "", "token_file": "", "cache": 0, "grace": 0, **options}
+        given["lazy"] = False
         if not (address := os.environ.get("RAFTORAL_TEST_SERVER")):
             address = await stack.enter_async_context(_server(given["namespace"]))
         elif "namespace" not in options:
@@ -96,21 +107,26 @@ async def serve(
         for one in *others, app:
             client = StrictClient(Settings(address, given), mistake)
             await stack.enter_async_context(one._open(client))
-            await stack.enter_async_context(StrictWorker(one, client, given, steps or {}).running())
+            await stack.enter_async_context(Redirect(one, client, given, steps or {}, redirect_all).running())
         yield Environment(client, address)
         if mistake.done() and not hasattr(mistake.result(), "_was_raised"):
             raise mistake.result()
 
 
-def serve_blocking(app: App, *others: App, steps: Replacements = None, **options: Unpack[ServeOptions]) -> BlockingEnvironment:
+def serve_blocking(
+    app: App, *others: App, steps: Replacements = None, redirect_all: bool = False, **options: Unpack[ServeOptions]
+) -> BlockingEnvironment:
     """Like `serve`, for a test without an event loop. Use it in a `with` block."""
 
     @contextlib.asynccontextmanager
     async def connect() -> AsyncIterator[StrictClient]:
-        async with serve(app, *others, steps=steps, **options) as environment:
+        async with serve(app, *others, steps=steps, redirect_all=redirect_all, **options) as environment:
             yield environment._client
 
-    return BlockingEnvironment(connect)
+    environment = BlockingEnvironment(connect)
+    # Gevent can start the server only from its main thread.
+    environment._start_loop = LoopThread
+    return environment
 
 
 def replay(app: App, path: str | Path, *, codec: Codec | None = None) -> int:

@@ -43,7 +43,8 @@ _EXCUSED_MODULES = (
     "zoneinfo",
     "bdb",
     "coverage",
-    "pydantic",
+    "pydantic.",
+    "pydantic_core",
     "_pytest.assertion",
 )
 
@@ -125,9 +126,14 @@ class StrictWorker(Worker):
         return False
 
     def report(self, workflow_id: str, error: BaseException) -> None:
-        if not self.mistake.done() and not self.is_stopping:
-            error.add_note(f"In the run {workflow_id!r}, which would now wait for a fix.")
-            self.mistake.set_result(error)
+        def fail() -> None:
+            if not self.mistake.done():
+                error.add_note(f"In the run {workflow_id!r}, which would now wait for a fix.")
+                self.mistake.set_result(error)
+
+        # The worker of a lifespan runs in another thread than the test's client.
+        if not self.is_stopping and not (loop := self.mistake.get_loop()).is_closed():
+            fail() if loop is self.loop else loop.call_soon_threadsafe(fail)
 
     def compare(self, run: Run, operation_id: str, arguments: object) -> None:
         if run.is_evicted:

@@ -1,0 +1,20 @@
+// The program of test_lazy.py, and the twin of python_lazy.py.
+
+const { App } = require("raftoral");
+
+async function main({ queue, call, address, timeout, starts }) {
+  const app = new App(queue, { strict: true });
+  const double = app.function("double", (ctx, number) => ctx.step("double", () => 2 * number));
+  const connection = await app[call](address, { lazy: true, timeout: 1000 * timeout });
+  process.once("SIGTERM", connection.close);
+  console.log("serving");
+  if (!starts) return;
+  try {
+    console.log(`result ${await (await double.start(21)).result()}`);
+  } catch (error) {
+    console.log("error", error.code, error.message);
+  }
+  await connection.close();
+}
+
+main(JSON.parse(process.argv[2]));

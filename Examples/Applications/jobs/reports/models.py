@@ -1,0 +1,15 @@
+from django.db import models
+
+
+class Customer(models.Model):
+    name = models.SlugField(primary_key=True)
+    billed_cents = models.IntegerField(default=0)
+
+
+class Job(models.Model):
+    id = models.SlugField(primary_key=True)
+    customer = models.ForeignKey(Customer, models.PROTECT)
+    pages = models.IntegerField()
+    # "new" may lack a run. "queued", "running" and "done" follow.
+    status = models.CharField(max_length=10, default="new", db_index=True)
+    created = models.DateTimeField(auto_now_add=True, db_index=True)

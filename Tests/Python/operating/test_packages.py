@@ -1,6 +1,7 @@
 """`make packages` with the program that is built. scripts/packaging/try-packages.sh installs the real ones on a new Debian."""
 
 import gzip
+import importlib.metadata
 import os
 import pathlib
 import re
@@ -116,6 +117,10 @@ def test_an_installed_sdk_runs_the_example_and_has_the_fixture(packages, process
     shutil.copy(REPOSITORY / "Examples/Functions/order.py", tmp_path)
     [site] = tmp_path.glob("lib/*/site-packages")
     assert [one.name for one in site.glob("*.dist-info")] == [f"raftoral-{next(packages.glob('*.whl')).name.split('-')[1]}.dist-info"]
+    sdk, [installed] = REPOSITORY / "SDKs/Python", importlib.metadata.distributions(path=[str(site)])
+    assert [one for one in sdk.glob("raftoral/**/*.py") if not (site / one.relative_to(sdk)).exists()] == []
+    assert sorted(installed.metadata.get_all("Provides-Extra")) == ["django", "openai-agents", "pydantic-ai", "store"]
+    assert 'django>=5.2; extra == "django"' in installed.requires
     address, path = processes.node("--bootstrap").wait_until_running().address, f"{processes.program.parent}:{os.environ['PATH']}"
     options = {"cwd": tmp_path, "env": os.environ | {"PYTHONPATH": str(site), "RAFTORAL_ADDRESS": address, "PATH": path}}
     assert output(sys.executable, "order.py", **options) == "charged for a book\nshipped a book\n"

@@ -29,6 +29,7 @@ from ._testing.strict import StrictClient
 from ._wire.codec import Codec
 from ._wire.messages import Duration
 from ._wire.settings import Settings, check_names
+from ._wire.stores import Location
 from ._worker.worker import ServeOptions
 
 __all__ = ["BlockingEnvironment", "Environment", "replay", "serve", "serve_blocking"]
@@ -129,9 +130,9 @@ def serve_blocking(
     return environment
 
 
-def replay(app: App, path: str | Path, *, codec: Codec | None = None) -> int:
+def replay(app: App, path: str | Path, *, codec: Codec | None = None, store: Location | None = None) -> int:
     """Replays the app's runs from a `raftoral export` file against the current code, and returns their count.
 
     It runs no step and needs no server. Raises the error of the first run that does not fit.
     """
-    return replay_file(app, Path(path), codec)
+    return replay_file(app, Path(path), codec, store)

@@ -9,7 +9,7 @@ import type { App } from "./app";
 import { Client } from "./client/client";
 import { disposable } from "./client/disposable";
 import { UsageError } from "./errors";
-import type { Codec, Duration, ServeOptions } from "./options";
+import type { Codec, Duration, ServeOptions, Store } from "./options";
 import { replayFile } from "./testing/histories";
 import { Mistakes, StrictClient, StrictWorker, watchGlobals } from "./testing/strict";
 import type { Connection, StepBody } from "./types";
@@ -87,6 +87,6 @@ export async function serve(
 }
 
 /** Replays the app's runs from an export against the current code, and returns their count. It needs no server. */
-export function replay(app: App, path: string, options: { codec?: Codec } = {}): Promise<number> {
-  return replayFile(app, path, options.codec);
+export function replay(app: App, path: string, options: { codec?: Codec; store?: string | Store } = {}): Promise<number> {
+  return replayFile(app, path, options.codec, options.store);
 }

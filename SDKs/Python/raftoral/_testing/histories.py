@@ -21,6 +21,9 @@ from .._wire import schema as pb
 from .._wire.codec import Codec, convert
 from .._wire.pool import pool
 from .._wire.settings import read_text
+from .._wire.stores import Location, open_store
+from .._wire.survey import survey
+from .._wire.transfers import Transfers
 
 
 class _Host:
@@ -38,9 +41,14 @@ class _Host:
         """The limits of the namespace are not known."""
 
 
-def _check(host: _Host, history: pb.History, codec: Codec | None) -> None:
+async def _decode(history: pb.History, codec: Codec | None, store: Location | None) -> None:
     if codec:
-        asyncio.run(convert(history, codec.decode))
+        await convert(history, codec.decode)
+    await Transfers(None if store is None else open_store(store), codec).fetch(survey(history.events), patience=0)
+
+
+def _check(host: _Host, history: pb.History, codec: Codec | None, store: Location | None) -> None:
+    asyncio.run(_decode(history, codec, store))
     events = list(history.events)
     run: Run
 
@@ -64,7 +72,7 @@ def _check(host: _Host, history: pb.History, codec: Codec | None) -> None:
         run.evict()
 
 
-def replay_file(app: App, path: Path, codec: Codec | None) -> int:
+def replay_file(app: App, path: Path, codec: Codec | None, store: Location | None = None) -> int:
     internals.check()
     count = 0
     # The caller may be a task, within which no run can execute.
@@ -76,7 +84,7 @@ def replay_file(app: App, path: Path, codec: Codec | None) -> int:
             except (ValueError, AttributeError, json_format.ParseError) as error:
                 raise UsageError(f"{path}, line {number}: {error}. Use a file from 'raftoral export --format lines'") from None
             if history.events and history.events[0].workflow_execution_started_event_attributes.task_queue.name == app.queue:
-                thread.submit(_check, _Host(app), history, codec).result()
+                thread.submit(_check, _Host(app), history, codec, store).result()
                 count += 1
     if not count:
         raise UsageError(f"{path} has no run of the queue '{app.queue}'")

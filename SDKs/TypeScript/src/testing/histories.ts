@@ -2,7 +2,7 @@
 
 import type { App } from "../app";
 import { UsageError } from "../errors";
-import type { Codec } from "../options";
+import type { Codec, Store } from "../options";
 import { feed } from "../replay/feed";
 import { isolated } from "../replay/isolation";
 import { Run } from "../replay/run";
@@ -12,6 +12,9 @@ import { duration } from "../wire/durations";
 import { type Field, type Fields, Kind, Shape, type Type, typeOf } from "../wire/protobuf";
 import { ContinueAsNewInitiator, EventType, type History } from "../wire/schema";
 import { readText } from "../wire/settings";
+import { openStore } from "../wire/stores";
+import { survey } from "../wire/survey";
+import { Transfers } from "../wire/transfers";
 
 /** Of enums, times and durations, a replay needs only these three. */
 function readValue({ name, kind, type }: Field, value: unknown): unknown {
@@ -48,7 +51,8 @@ async function check(app: App, { events }: History): Promise<void> {
   }
 }
 
-export async function replayFile(app: App, path: string, codec?: Codec): Promise<number> {
+export async function replayFile(app: App, path: string, codec?: Codec, store?: string | Store): Promise<number> {
+  const transfers = new Transfers({ codec, store: openStore(store), logger: console });
   let count = 0;
   for (const [index, line] of (await readText(path)).split("\n").entries()) {
     let history: History;
@@ -59,6 +63,7 @@ export async function replayFile(app: App, path: string, codec?: Codec): Promise
     }
     if (history.events[0]?.workflowExecutionStartedEventAttributes.taskQueue.name !== app.queue) continue;
     if (codec) await convert("History", history, codec, "decode");
+    await transfers.fetch(survey(history.events), { patience: 0 });
     await isolated(() => check(app, history));
     count++;
   }

@@ -58,7 +58,7 @@ def close_all() -> None:
 
 
 def _close_broken() -> None:
-    _visit(lambda one: one.is_usable() or _close(one))
+    _visit(lambda one: None if one.is_usable() else _close(one))
 
 
 class AsyncQueries:

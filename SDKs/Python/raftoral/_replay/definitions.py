@@ -1,7 +1,7 @@
 """What a run needs of the layers above it: of its function, its app and its worker."""
 
 import contextvars
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, ParamSpec, Protocol, TypeVar
 
 from .._wire import schema as pb
@@ -12,7 +12,14 @@ P = ParamSpec("P")
 R_co = TypeVar("R_co", covariant=True)
 
 
+class _Limits(Protocol):
+    @property
+    def settings(self) -> Sequence[Any]: ...
+
+
 class AppChoices(Protocol):
+    @property
+    def _limits(self) -> _Limits: ...
     @property
     def _lease(self) -> float: ...
     @property

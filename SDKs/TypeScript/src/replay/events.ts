@@ -70,7 +70,12 @@ function stepFailed(run: Run, event: Init<api.ActivityTaskFailedEventAttributes>
   );
 }
 
-function childFailed(run: Run, event: Init<api.ChildWorkflowExecutionFailureInfo>, cause: Init<api.Failure>, isRefused = false): void {
+function childFailed(
+  run: Run,
+  event: Init<api.ChildWorkflowExecutionFailureInfo>,
+  cause: Init<api.Failure>,
+  isRefused = false,
+): void {
   const child = ended<Child>(run, event.initiatedEventId ?? 0);
   const failure = { message: `child ${child?.workflowId} failed`, cause, childWorkflowExecutionFailureInfo: event };
   const error = child && errorOf(RunFailed, child.workflowId, failure, run.rules);
@@ -170,7 +175,10 @@ const HANDLERS: Handlers = {
   requestCancelExternalWorkflowExecutionFailed(run, event) {
     const request = ended(run, event.initiatedEventId);
     const reason = words(api.CancelExternalWorkflowExecutionFailedCause[event.cause]);
-    const failure = ending("NotDelivered", `'${event.workflowExecution.workflowId}' has not got the request to cancel: ${reason}`);
+    const failure = ending(
+      "NotDelivered",
+      `'${event.workflowExecution.workflowId}' has not got the request to cancel: ${reason}`,
+    );
     request?.end(undefined, errorOf(StepFailed, request.id, failure));
   },
 

@@ -9,7 +9,7 @@ import type { Payloads, StartWorkflowExecutionRequest } from "../wire/schema";
 export interface Startable {
   readonly name: string;
   readonly body?: (ctx: Context, ...args: unknown[]) => Promise<unknown>;
-  readonly declared: { schema?: Schema<unknown> };
+  readonly declared: { schema?: Schema<unknown>; limit?: number; limitPerKey?: number };
   readonly chosen: StartOptions;
   keyOf(args: readonly unknown[]): string | undefined;
   startFields(workflowId: string, input?: Payloads, mayRepeat?: boolean, key?: string): Init<StartWorkflowExecutionRequest>;
@@ -32,6 +32,6 @@ export interface Host {
     readonly clients: { inStepOf<T>(worker: object, body: () => T): T };
   };
   readonly logger: Logger;
-  readonly client?: { readonly limits: Limits };
+  readonly client?: { readonly limits: Limits; learnLimits(): unknown };
   checked(packed: Payloads, what: string): Payloads;
 }

@@ -19,7 +19,9 @@ function dataOf(run: RunState, progress: unknown): Buffer {
 export function showProgress(run: RunState, progress: unknown): void {
   const data = dataOf(run, progress);
   if (data.length > PROGRESS_BYTE_COUNT_MAX)
-    run.refuse(`the progress has ${data.length} bytes, and may have ${PROGRESS_BYTE_COUNT_MAX}: offer the details by ctx.onQuery`);
+    run.refuse(
+      `the progress has ${data.length} bytes, and may have ${PROGRESS_BYTE_COUNT_MAX}: offer the details by ctx.onQuery`,
+    );
   const upsertedMemo = { fields: { [PROGRESS_MEMO]: JSON_PLAIN(data) } };
   run.memo = String(data) === "null" ? undefined : upsertedMemo;
   if (run.isReplaying) return;

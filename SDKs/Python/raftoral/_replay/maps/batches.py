@@ -11,11 +11,12 @@ from ..._wire import values
 from ..._wire.messages import duration
 from ..run import Run
 from .messages import MAP_FORMAT, MAP_NAME, Start, bundle, fitting_count, unbundle
-from .plan import Plan, limits_of
+from .plan import Plan, limits_of, relearn_limits
 from .window import Member, Window
 
-# No batch begins beyond this part of a history's bytes. Results cannot be held back, and a server terminates a run at its limit.
-HISTORY_SHARE_MAX = 0.75
+# No batch begins whose results would fill a history beyond this part of its bytes.
+# Results cannot be held back, and a server terminates a run at its limit.
+HISTORY_SHARE_MAX = 0.8
 
 
 @dataclasses.dataclass
@@ -45,6 +46,9 @@ class _Pins:
 
 
 class Batches(Window):
+    # Of the results of one batch.
+    largest_byte_count = 0
+
     def __init__(self, run: Run, plan: Plan, hint: Any) -> None:
         super().__init__(run, plan.id)
         self.plan, self.hint, self.variables = plan, hint, contextvars.copy_context()
@@ -103,7 +107,9 @@ class Batches(Window):
         self.advance()
 
     def check_room(self) -> None:
-        if self.run.room.byte_count > HISTORY_SHARE_MAX * limits_of(self.run).history_bytes:
+        expected_byte_count = 0 if self.run.has_store else self.largest_byte_count * len(self.batches)
+        if self.run.room.byte_count + expected_byte_count > HISTORY_SHARE_MAX * limits_of(self.run).history_bytes:
+            relearn_limits(self.run)
             self.run.refuse(
                 f"the history has {self.run.room.byte_count} bytes, which is too near its limit for more results of {self.id}: "
                 "raise that with 'raftoral namespace update --max-history-bytes', or give the workers a store"
@@ -114,6 +120,7 @@ class Batches(Window):
         run.maps.add_results(head, payloads)
         self.drain(batch, head["first"] + len(payloads))
         stored, pins = run.maps.results.pop(head["run"]), _Pins(run, key := f"{self.id} results {first}")
+        self.largest_byte_count = max(self.largest_byte_count, sum(len(one.data) for one in stored.values()))
         for index in range(batch.count):
             if index not in stored:
                 run.refuse(f"a reset has dropped the signals with results of {self.id}: reset the run to before the map")

@@ -49,6 +49,11 @@ def limits_of(run: Run) -> pb.GetWorkerLimitsResponse:
     return client.limits if (client := getattr(run.host, "client", None)) else _USUAL_LIMITS
 
 
+def relearn_limits(run: Run) -> None:
+    if client := getattr(run.host, "client", None):
+        client.channel.spawn(client.learn_limits())
+
+
 def _check(run: Run, function: Definition, items: object, limit: object) -> None:
     if not hasattr(function, "_start_fields"):
         run.refuse("ctx.map runs a durable function for each item: declare one with @app.function, and call ctx.step there")
@@ -56,6 +61,10 @@ def _check(run: Run, function: Definition, items: object, limit: object) -> None
         run.refuse(f"the function of a map cannot have the option {min(unfit)}: remove it")
     if type(limit) is not int or not 1 <= limit <= LIMIT_MAX:
         run.refuse(f"the limit of a map is {limit!r}, and must be a whole number from 1 to {LIMIT_MAX}")
+    # A server lends a parent's slot only to its own child. The items are those of a batch.
+    is_recursive = function.name == run.function.name and not run.is_replaying
+    if is_recursive and any(setting.function == function.name for setting in function._app._limits.settings):
+        run.refuse(f"{function.name} has a limit, so its items could wait for its own slot: map another function, or use ctx.child")
     if isinstance(items, set | frozenset):
         run.refuse("a set has another order in each process: give ctx.map sorted(items)")
 

@@ -3,14 +3,16 @@
 import { duration } from "../../wire/durations";
 import { failureOf } from "../../wire/failures";
 import type { Payloads } from "../../wire/schema";
+import { sizeOf } from "../../wire/values";
 import { uuid5 } from "../ids";
 import type { Run } from "../run";
 import { bundle, fittingCount, MAP_FORMAT, MAP_NAME, type Results, unbundle } from "./messages";
 import { limitsOf, type Plan } from "./plan";
 import { Member, Window } from "./window";
 
-// No batch begins beyond this part of a history's bytes. Results cannot be held back, and a server terminates a run at its limit.
-const HISTORY_SHARE_MAX = 0.75;
+// No batch begins whose results would fill a history beyond this part of its bytes.
+// Results cannot be held back, and a server terminates a run at its limit.
+const HISTORY_SHARE_MAX = 0.8;
 
 interface Batch {
   first: number;
@@ -25,6 +27,8 @@ interface Batch {
 export class Batches extends Window {
   protected readonly results: unknown[] = Array.from({ length: this.plan.count });
   private size = this.plan.size;
+  /** Of the results of one batch. */
+  private largestByteCount = 0;
   /** The ranges of items that no batch has, in order. */
   private readonly waiting = this.plan.count ? [{ first: 0, end: this.plan.count }] : [];
   private readonly batches = new Map<number, Batch>();
@@ -104,8 +108,10 @@ export class Batches extends Window {
 
   checkRoom(): void {
     const { byteCount } = this.run.room;
-    if (byteCount <= HISTORY_SHARE_MAX * limitsOf(this.run).historyBytes) return;
+    const expectedByteCount = this.run.hasStore ? 0 : this.largestByteCount * this.batches.size;
+    if (byteCount + expectedByteCount <= HISTORY_SHARE_MAX * limitsOf(this.run).historyBytes) return;
     if (![...this.parts].some((part) => part instanceof Member && !part.eventId)) return;
+    this.run.host.client?.learnLimits();
     this.run.refuse(
       `the history has ${byteCount} bytes, which is too near its limit for more results of ${this.id}: ` +
         "raise that with 'raftoral namespace update --max-history-bytes', or give the workers a store",
@@ -120,6 +126,7 @@ export class Batches extends Window {
     run.ownMaps().results.delete(head.run);
     this.batches.delete(first);
     this.drain(batch, head.first + payloads.length);
+    this.largestByteCount = Math.max(this.largestByteCount, sizeOf({ payloads: [...stored.values()] }));
     for (let index = 0; index < batch.count; index++) {
       const payload = stored.get(index);
       if (!payload) run.refuse(`a reset has dropped the signals with results of ${this.id}: reset the run to before the map`);

@@ -27,6 +27,13 @@ async def review(ctx: raftoral.Context, purchase_id: str, cents: int) -> None:
 
 
 @app.function
+async def withdraw(ctx: raftoral.Context, purchase_id: str) -> None:
+    await ctx.cancel(purchase_id)
+    if not ctx.is_replaying:
+        print(f"asked {purchase_id} to cancel")
+
+
+@app.function
 async def fundraiser(ctx: raftoral.Context, goal: int) -> int:
     total = 0
     funded = asyncio.Event()

@@ -21,6 +21,11 @@ export const review = app.function("review", async (ctx, purchaseId: string, cen
   await ctx.send(purchaseId, approval, cents <= 1000);
 });
 
+export const withdraw = app.function("withdraw", async (ctx, purchaseId: string) => {
+  await ctx.cancel(purchaseId);
+  if (!ctx.isReplaying) console.log(`asked ${purchaseId} to cancel`);
+});
+
 export const fundraiser = app.function("fundraiser", async (ctx, goal: number) => {
   let total = 0;
 

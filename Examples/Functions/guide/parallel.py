@@ -17,6 +17,16 @@ async def reserve_all(ctx: raftoral.Context, items: list[str]) -> list[str]:
 
 
 @app.function
+async def reserve_one(ctx: raftoral.Context, item: str) -> str:
+    return await ctx.step(warehouse.reserve, item)
+
+
+@app.function
+async def restock(ctx: raftoral.Context, items: list[str]) -> list[str]:
+    return await ctx.map(reserve_one, items, limit=20)
+
+
+@app.function
 async def track(ctx: raftoral.Context) -> str:
     try:
         async with asyncio.timeout(timedelta(days=5).total_seconds()):

@@ -10,6 +10,12 @@ export const reserveAll = app.function("reserveAll", async (ctx, items: string[]
   return await Promise.all(steps);
 });
 
+const reserveOne = app.function("reserveOne", (ctx, item: string) => ctx.step("reserve", () => warehouse.reserve(item)));
+
+export const restock = app.function("restock", async (ctx, items: string[]) => {
+  return await ctx.map(reserveOne, items, { limit: 20 });
+});
+
 export const track = app.function("track", async (ctx) => {
   const delivery = async (ctx: Context): Promise<string> => {
     await ctx.receive("collected");

@@ -39,6 +39,9 @@ case ${1:-} in
         [ -n "${SDK:-}" ] || install_peers
         scripts/packaging/build-typescript.sh
         measure throughput.function_rates ${SDK:+--release "$SDK"} "${rows[@]}" ;;
+    map) ## ctx.map over 20,000 and 200,000 items: time and the worker's memory; ROWS="python typescript", SCALE=0.1
+        scripts/packaging/build-typescript.sh
+        measure throughput.function_maps "${scale[@]}" "${rows[@]}" ;;
     workers) ## Go and Python workers, and the effects of their settings (12 minutes); ROWS="go python", FORMER=PROGRAM
         measure throughput.workers "${former[@]}" "${rows[@]}" ;;
     soak) ## MINUTES=30 of full load on one node, and 10 beside a new one: do rate, p99 and memory stay the same?

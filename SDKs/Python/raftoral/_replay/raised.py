@@ -37,6 +37,14 @@ class _Rebuilt:
     def __bool__(self) -> bool:
         return True
 
+    def __repr__(self) -> str:
+        """That of a dataclass would fail on a lost field."""
+        return f"{type(self).__name__}({str(self)!r})"
+
+    def __setattr__(self, name: str, value: object) -> None:
+        """A frozen class would refuse the traceback that `contextlib` sets."""
+        object.__setattr__(self, name, value)
+
 
 class _LostField:
     """Without it, a default of the class would pass for the value."""

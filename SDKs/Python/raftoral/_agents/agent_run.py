@@ -2,10 +2,11 @@
 
 import asyncio
 import collections
+import contextlib
 import contextvars
 import functools
 import json
-from collections.abc import Awaitable, Callable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from typing import Any, TypeVar
 
 from .._errors import Failed, Unstorable
@@ -19,6 +20,8 @@ from .dependencies import Dependencies
 from .options import AgentOptions, ToolCall
 
 R = TypeVar("R")
+# The call of a tool within which the code runs, as the beginning of a name, and whether that name is certain.
+_outer_call = contextvars.ContextVar("outer_call", default=("", True))
 
 
 def name_of(function: Any) -> str:
@@ -52,9 +55,11 @@ class AgentRun:
         self.ctx, self.run, self.options = ctx, ctx._run, options
         self.run.check_access()
         self.check_options()
+        prefix, is_certain = _outer_call.get()
         # Not the agent's own name, which Pydantic AI may set when the agent first runs outside of a function.
-        name = options.get("name", "agent")
-        self.id, self.has_certain_name = step_id(self.run, f"raftoral/agent {name}", "name" in options)
+        name = prefix + options.get("name", "agent")
+        self.id, self.has_certain_name = step_id(self.run, f"raftoral/agent {name}", "name" in options or bool(prefix))
+        self.has_certain_name &= is_certain
         number = self.id.rpartition("#")[2]
         self.name = name if number == "1" else f"{name}#{number}"
         self.counts: collections.Counter[str] = collections.Counter()
@@ -110,6 +115,16 @@ class AgentRun:
             name += "-" + self.run.key(json.dumps(arguments, sort_keys=True, default=str))[-12:]
         self.counts[name] += 1
         return f"{name}-{self.counts[name]}"
+
+    @contextlib.contextmanager
+    def within_call(self, name: str, arguments: dict[str, Any]) -> Iterator[None]:
+        """An agent that a tool runs is named after the tool's call."""
+        former = _outer_call.get()
+        _outer_call.set((f"{self.name}/{self.label(f'in {name}', arguments)}/", self.has_certain_name))
+        try:
+            yield
+        finally:
+            _outer_call.set(former)
 
     async def step(
         self, name: str, work: Callable[[Any], Awaitable[Any]], *, dependencies: Any = None, hint: Any = Any,

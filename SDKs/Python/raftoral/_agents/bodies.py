@@ -8,6 +8,8 @@ from typing import Any
 
 from .._worker.attempt import Attempt, attempt
 
+CUT_STREAM = "the model's stream has ended before its response was complete. If its server marks no end, pass stream=False"
+
 
 class AgentAttempt(Attempt):
     """The framework's tasks say nothing about whether a key is safe. The name of the agent's run does."""

@@ -29,7 +29,7 @@ def original(agent: Agent[Any]) -> Agent[Any]:
 
 def _captured(function: Any) -> dict[str, Any]:
     """The framework keeps the function of a tool, and the agent of `as_tool`, only in closures."""
-    if not isinstance(function, types.FunctionType):
+    if not isinstance(function, types.FunctionType) or not function.__module__.startswith("agents."):
         return {}
     return {name: cell.cell_contents for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True)}
 
@@ -38,9 +38,20 @@ def _rebound(function: Any, **values: Any) -> Any:
     cells = list(function.__closure__)
     for name, value in values.items():
         cells[function.__code__.co_freevars.index(name)] = types.CellType(value)
-    made = types.FunctionType(function.__code__, function.__globals__, function.__name__, function.__defaults__, tuple(cells))
-    vars(made).update(vars(function))
-    return made
+    return types.FunctionType(function.__code__, function.__globals__, function.__name__, function.__defaults__, tuple(cells))
+
+
+def _invocation(tool: Any) -> Any:
+    return getattr(tool.on_invoke_tool, "_invoke_tool_impl", tool.on_invoke_tool)
+
+
+def _set_invocation(tool: Any, invoke: Any) -> None:
+    if _invocation(tool) is tool.on_invoke_tool:
+        tool.on_invoke_tool = invoke
+    else:
+        # The framework checks the arguments for `needs_approval` through these attributes.
+        vars(invoke).update(vars(_invocation(tool)))
+        tool.on_invoke_tool._invoke_tool_impl = invoke
 
 
 def _report_bad_arguments(context: RunContextWrapper[Any], error: Exception) -> str:
@@ -151,28 +162,40 @@ class Copies:
             set_function_tool_failure_error_function(made, _report_bad_arguments)
         if tool._is_agent_tool:
             self.delegate(made)
-        elif not self.steps.is_in_function(tool.qualified_name):
+        elif self.steps.is_in_function(tool.qualified_name):
+            self.keep_in_function(made, prefix)
+        else:
             self.record(made, prefix)
         return made
 
+    def keep_in_function(self, tool: Any, prefix: str) -> None:
+        invoke = _invocation(tool)
+        if _captured(invoke).get("is_sync_function_tool"):
+            self.steps.run.refuse(f"the tool {tool.name} runs in the function, which has no threads: make it an async def")
+
+        async def named(context: Any, text: str) -> Any:
+            with self.steps.within_call(prefix + tool.qualified_name, parsed(text)):
+                return await invoke(context, text)
+
+        _set_invocation(tool, named)
+
     def delegate(self, tool: Any) -> None:
         """The inner agent's loop runs in the function, too, so that each of its tools has its own step and key."""
-        invoker = tool.on_invoke_tool
-        captured = _captured(invoker._invoke_tool_impl)
+        captured = _captured(_invocation(tool))
         for name in "session", "conversation_id", "on_stream", "run_config":
             if captured[name] is not None:
                 self.steps.refuse_feature(f"as_tool({name}=...)", "leave that argument out")
         if captured["hooks"]:
             self.steps.require_consent(name_of(captured["hooks"]))
         tool._agent_instance = self.agent(tool._agent_instance)
-        invoker._invoke_tool_impl = _rebound(invoker._invoke_tool_impl, self=tool._agent_instance)
+        _set_invocation(tool, _rebound(_invocation(tool), self=tool._agent_instance))
 
     def record(self, tool: Any, prefix: str) -> None:
         """The tool's timeout and its handler of errors move into the step."""
         inner, run = copy.copy(tool), self.steps.run
-        invoke = getattr(inner.on_invoke_tool, "_invoke_tool_impl", None)
+        invoke = _invocation(inner)
         if (function := _captured(invoke).get("the_func")) and not inspect.iscoroutinefunction(function):
-            inner.on_invoke_tool._invoke_tool_impl = _rebound(invoke, the_func=as_async(function), is_sync_function_tool=False)
+            _set_invocation(inner, _rebound(invoke, the_func=as_async(function), is_sync_function_tool=False))
 
         async def call(context: Any, text: str) -> Any:
             return await invoke_function_tool(function_tool=inner, context=context, arguments=text)
@@ -185,9 +208,4 @@ class Copies:
 
         tool.timeout_seconds = None
         set_function_tool_failure_error_function(tool, None)
-        if invoke:
-            # The framework checks the arguments for `needs_approval` through these attributes.
-            vars(recorded).update(vars(invoke))
-            tool.on_invoke_tool._invoke_tool_impl = recorded
-        else:
-            tool.on_invoke_tool = recorded
+        _set_invocation(tool, recorded)

@@ -1,10 +1,12 @@
 """The model calls of OpenAI Agents as steps."""
 
 import contextlib
+import copy
 import dataclasses
+from collections.abc import AsyncIterator
 from typing import Any, NoReturn
 
-from agents import Agent, Model, ModelBehaviorError, ModelResponse, RunConfig, Usage
+from agents import Agent, Model, ModelResponse, OpenAIChatCompletionsModel, RunConfig, Usage
 from agents.items import TResponseOutputItem
 from agents.models.fake_id import FAKE_RESPONSES_ID
 from agents.run_internal.turn_preparation import get_model, get_model_settings
@@ -13,14 +15,35 @@ from openai._models import construct_type
 
 from .._worker.attempt import attempt
 from .agent_run import AgentRun
-from .bodies import unique_call_id
+from .bodies import CUT_STREAM, unique_call_id
+
+
+def _demanding_end(model: Any) -> Any:
+    """Except with OpenAI's own servers, the framework takes any end of such a stream for the end of the answer."""
+
+    async def checked(chunks: AsyncIterator[Any]) -> AsyncIterator[Any]:
+        is_complete = False
+        async for chunk in chunks:
+            is_complete |= any(choice.finish_reason for choice in chunk.choices or ())
+            yield chunk
+        if not is_complete:
+            raise ConnectionError(CUT_STREAM)
+
+    async def fetch(*args: Any, **kwargs: Any) -> Any:
+        response, stream = await model._fetch_response(*args, **kwargs)
+        stream._iterator = checked(stream._iterator)
+        return response, stream
+
+    made = copy.copy(model)
+    made._fetch_response = fetch
+    return made
 
 
 async def _streamed(model: Any, request: dict[str, Any]) -> ModelResponse:
-    response, control, items, last_type = None, None, [], None
+    model = _demanding_end(model) if isinstance(model, OpenAIChatCompletionsModel) else model
+    response, control, items = None, None, []
     async with contextlib.aclosing(model.stream_response(**request)) as events:
         async for event in events:
-            last_type = event.type
             if event.type == "response.output_text.delta" and event.delta:
                 attempt().emit(event.delta)
             elif event.type == "response.output_item.done":
@@ -28,7 +51,7 @@ async def _streamed(model: Any, request: dict[str, Any]) -> ModelResponse:
             elif event.type == "response.completed":
                 response, control = event.response, getattr(event, "_agents_control", None)
     if response is None or control and control.rejected:
-        raise ModelBehaviorError(f"the model's stream has ended with {last_type}, and without a complete response")
+        raise ConnectionError(CUT_STREAM)
     usage = _response_usage_to_usage(response.usage) if response.usage else Usage(requests=1)
     response_id = None if response.id == FAKE_RESPONSES_ID else response.id
     return ModelResponse(response.output or items, usage, response_id, end_turn=control.end_turn if control else None)

@@ -8,7 +8,15 @@ from typing import Any
 
 from pydantic_ai import DeferredToolRequests, DeferredToolResults, RunContext
 from pydantic_ai import durable_exec as engine
-from pydantic_ai.messages import ModelMessage, ModelResponse, PartDeltaEvent, PartStartEvent, TextPart, TextPartDelta
+from pydantic_ai.messages import (
+    ModelMessage,
+    ModelResponse,
+    PartDeltaEvent,
+    PartStartEvent,
+    TextPart,
+    TextPartDelta,
+    ToolCallPart,
+)
 from pydantic_ai.models import Model, ModelRequestParameters
 from pydantic_ai.models.wrapper import WrapperModel
 from pydantic_ai.settings import ModelSettings
@@ -18,11 +26,18 @@ from .._errors import Unstorable
 from .._replay.internals import running_loop
 from .._worker.attempt import attempt
 from .agent_run import AgentRun, parsed
-from .bodies import as_async, unique_call_id
+from .bodies import CUT_STREAM, as_async, unique_call_id
 from .pydantic_callbacks import raw_output
 
 # A tool's result is stored as it is, so that an operator or a mock can supply it. Other outcomes stand under this key.
 _OUTCOME = "raftoral/outcome"
+
+
+def _is_cut(stream: object, response: ModelResponse) -> bool:
+    """The framework takes any end of a stream in OpenAI's formats for the end of the answer."""
+    if type(stream).__name__ == "OpenAIResponsesStreamedResponse":
+        return response.finish_reason is None and response.state != "suspended"
+    return not getattr(stream, "_has_finish_reason", True)
 
 
 class _EmittingModel(WrapperModel):
@@ -41,6 +56,8 @@ class _EmittingModel(WrapperModel):
                     elif isinstance(event, PartDeltaEvent) and isinstance(event.delta, TextPartDelta):
                         attempt().emit(event.delta.content_delta)
             response = stream.get()
+            if _is_cut(stream, response):
+                raise ConnectionError(CUT_STREAM)
         else:
             response = await self.wrapped.request(messages, model_settings, model_request_parameters)
         taken = {call.tool_call_id for one in messages if isinstance(one, ModelResponse) for call in one.tool_calls}
@@ -148,6 +165,10 @@ class Durability(engine.BaseDurabilityCapability[Any]):
 
     def get_run_clock(self) -> Callable[[], datetime]:
         return lambda: datetime.fromtimestamp(self.steps.run.time(), UTC) if self.in_durable_context else datetime.now(UTC)
+
+    async def wrap_tool_execute(self, ctx: RunContext[Any], *, call: ToolCallPart, **rest: Any) -> Any:
+        with self.steps.within_call(call.tool_name, parsed(call.args)):
+            return await super().wrap_tool_execute(ctx, call=call, **rest)
 
     async def wrap_output_process(
         self, ctx: RunContext[Any], *, output_context: Any, output: Any, handler: Callable[[Any], Awaitable[Any]]

@@ -1,0 +1,97 @@
+"""The agents of OpenAI Agents that python_agents.py runs."""
+
+import asyncio
+import contextlib
+import json
+
+import agents
+from agents import Agent, GuardrailFunctionOutput, RunContextWrapper, ToolGuardrailFunctionOutput, function_tool
+from openai import AsyncOpenAI
+from raftoral.openai_agents import durable
+
+from functions.agent_tools import TOOLS, Basket, Receipt, pay, record, refund
+
+LIMIT, LimitError = {"max_turns": 1}, agents.MaxTurnsExceeded
+
+
+@function_tool
+async def add(run: RunContextWrapper[Basket], item: str) -> str:
+    run.context.items.append(item)
+    return ",".join(run.context.items)
+
+
+@function_tool(failure_error_function=lambda _, error: str(error))
+def handled() -> str:
+    raise ValueError(record("ask for less"))
+
+
+@function_tool
+async def nest(input: str) -> str:
+    return (await agents.Runner.run(inner, input)).final_output
+
+
+@function_tool
+async def swallow(run: RunContextWrapper[Basket]) -> str:
+    await run.context.ctx.options(name="note").step(record, "waiting")
+    with contextlib.suppress(asyncio.CancelledError):
+        await run.context.ctx.receive("never")
+    return "swallowed"
+
+
+def greet(run, agent):
+    return record("Greet Ada.")
+
+
+def note(run, receipt):
+    record(f"handed over {receipt.total}")
+
+
+def screen(run, agent, text):
+    return GuardrailFunctionOutput(record("screened"), "forbidden" in text)
+
+
+@agents.tool_input_guardrail
+def cap(data):
+    is_small = json.loads(data.context.tool_arguments)["cents"] < 100
+    return ToolGuardrailFunctionOutput.allow() if is_small else ToolGuardrailFunctionOutput.reject_content(record("capped"))
+
+
+async def is_large(run, arguments, call_id):
+    return arguments["cents"] > 0
+
+
+class Hooks(agents.AgentHooks):
+    async def on_start(self, run, agent):
+        await run.context.ctx.step(record, "audited")
+
+
+approved = function_tool(refund, needs_approval=is_large)
+inner = Agent("inner", model="scripted", tools=[*map(function_tool, TOOLS), approved])
+tools = [*map(function_tool, TOOLS), add, handled, nest, swallow, inner.as_tool("delegate", ""), approved]
+usual = Agent("usual", model="scripted", instructions="Be brief.", tools=tools)
+triage = Agent("triage", model="scripted")
+billing = usual.clone(name="billing", handoffs=[triage])
+triage.handoffs.append(agents.handoff(billing, on_handoff=note, input_type=Receipt))
+AGENTS = {
+    "usual": usual,
+    "other_api": usual.clone(model=agents.OpenAIChatCompletionsModel("scripted", AsyncOpenAI())),
+    "changed": usual.clone(instructions="Be kind.", tools=[function_tool(pay, name_override="submit"), *reversed(tools)]),
+    "without_pay": usual.clone(tools=tools[1:]),
+    "dynamic": usual.clone(instructions=greet),
+    "structured": usual.clone(output_type=Receipt),
+    "hooked": usual.clone(hooks=Hooks()),
+    "remote_tools": usual.clone(mcp_servers=[object()]),
+    "triage": triage,
+    "guarded": usual.clone(
+        tools=[function_tool(pay, tool_input_guardrails=[cap])],
+        input_guardrails=[agents.input_guardrail(screen)],
+        output_guardrails=[agents.output_guardrail(screen)],
+    ),
+}
+
+
+async def turn(ctx, agent, prompt, former, options, arguments):
+    """Returns the result, its output, its messages, and its count of tokens."""
+    items = [*former.to_input_list(), {"role": "user", "content": prompt}] if former else prompt
+    result = await durable(ctx, former.last_agent if former else agent, **options).run(items, context=Basket(ctx), **arguments)
+    return result, result.final_output, json.dumps(result.to_input_list()), result.context_wrapper.usage.total_tokens

@@ -1,0 +1,85 @@
+"""The agents of Pydantic AI that python_agents.py runs."""
+
+import asyncio
+import contextlib
+
+from pydantic_ai import Agent, ModelRetry, RunContext, Tool, ToolOutput, UsageLimitExceeded, UsageLimits
+from pydantic_ai.capabilities import Hooks
+from pydantic_ai.toolsets import FunctionToolset
+from raftoral.pydantic_ai import durable
+
+from functions.agent_tools import TOOLS, Basket, Receipt, pay, record, refund
+
+MODEL = "openai-chat:scripted"
+LIMIT, LimitError = {"usage_limits": UsageLimits(request_limit=1)}, UsageLimitExceeded
+
+
+async def add(run: RunContext[Basket], item: str) -> str:
+    run.deps.items.append(item)
+    return ",".join(run.deps.items)
+
+
+def handled() -> str:
+    raise ModelRetry(record("ask for less"))
+
+
+async def delegate(run: RunContext[Basket], input: str) -> str:
+    return (await durable(run.deps.ctx, inner).run(input, usage=run.usage)).output
+
+
+async def nest(run: RunContext[Basket], input: str) -> str:
+    return (await inner.run(input, usage=run.usage)).output
+
+
+async def swallow(run: RunContext[Basket]) -> str:
+    await run.deps.ctx.options(name="note").step(record, "waiting")
+    with contextlib.suppress(asyncio.CancelledError):
+        await run.deps.ctx.receive("never")
+    return "swallowed"
+
+
+def greet(run: RunContext[Basket]) -> str:
+    return record("Greet Ada.")
+
+
+def submit(total: int) -> Receipt:
+    record(f"submitted {total}")
+    if total < 0:
+        raise ModelRetry("be positive")
+    return Receipt(total=total)
+
+
+tools = [*TOOLS, add, handled, nest, swallow, Tool(delegate, durable=False), Tool(refund, requires_approval=True)]
+inner = Agent(MODEL, tools=TOOLS)
+model, hooks = inner.model, Hooks()
+AGENTS = {
+    "usual": Agent(model, instructions="Be brief.", tools=tools),
+    "other_api": Agent("openai-responses:scripted", tools=tools, defer_model_check=True),
+    "changed": Agent(model, instructions="Be kind.", tools=[submit, *reversed(tools)]),
+    "without_pay": Agent(model, tools=tools[1:]),
+    "dynamic": Agent(model, instructions=greet, tools=tools),
+    "structured": Agent(model, output_type=Receipt),
+    "submitting": Agent(model, output_type=ToolOutput(submit, name="submit"), retries=3),
+    "hooked": Agent(model, capabilities=[hooks]),
+    "remote_tools": Agent(model, toolsets=[lambda _: FunctionToolset([pay])]),
+}
+
+
+@hooks.on.before_run
+async def audit(run: RunContext[Basket]) -> None:
+    await run.deps.ctx.step(record, "audited")
+
+
+@AGENTS["submitting"].output_validator
+async def check(receipt):
+    record(f"checked {receipt.total}")
+    if receipt.total > 9:
+        raise ModelRetry("too much")
+    return receipt
+
+
+async def turn(ctx, agent, prompt, former, options, arguments):
+    """Returns the result, its output, its messages, and its count of tokens."""
+    history = former and former.all_messages()
+    result = await durable(ctx, agent, **options).run(prompt, deps=Basket(ctx), message_history=history, **arguments)
+    return result, result.output, result.all_messages_json().decode(), result.usage.total_tokens

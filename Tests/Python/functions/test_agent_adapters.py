@@ -1,0 +1,310 @@
+"""The real frameworks and OpenAI's client, against a scripted model. Each workflow task replays its run."""
+
+import json
+
+import pytest
+
+from functions.model_server import ModelServer, call, script
+from functions.pauses import await_pause
+from functions.sites import IS_LONG, Site, failure, needs_raftoral, result
+from support.nodes import Processes, wait_for
+
+pytestmark = needs_raftoral
+# The framework, the size of the cache, and whether the app is strict.
+WORKERS = [(name, *rest) for name in ("pydantic", "openai") for rest in [(0, True), (1000, False)][: 1 + IS_LONG]]
+long = pytest.mark.skipif(not IS_LONG, reason="only with RAFTORAL_FUNCTIONS=long")
+APIS = ["usual", "other_api"][: 1 + IS_LONG]
+PAY, REFUND = call("pay", cents=5), call("refund", cents=5)
+
+
+@pytest.fixture(scope="module")
+def model():
+    with ModelServer() as server:
+        yield server
+
+
+@pytest.fixture(scope="module", params=WORKERS, ids=lambda worker: f"{worker[0]}-{worker[1]}")
+def site(request, program, tmp_path_factory, address, model):
+    """The tests share a worker, because a framework takes seconds to import."""
+    processes = Processes(program, tmp_path_factory.mktemp("agents"))
+    options = dict(zip(("framework", "cache", "strict"), request.param), program="agents", variables=model.variables, lease=30)
+    try:
+        with Site(processes, address, "python", **options) as opened:
+            assert opened.worker().is_running
+            yield opened
+    finally:
+        processes.end_all()
+
+
+def only(site, **options):
+    if not options.items() <= site.options.items():
+        pytest.skip(f"needs {options}")
+
+
+def ask(site, *turns, **options):
+    return site.start("ask", script(*turns), options)
+
+
+def entries(site, run, beginning, count=1):
+    def found():
+        return [one for one in site.ledger(run) if one["what"].startswith(beginning)]
+
+    wait_for(beginning, lambda: len(found()) >= count)
+    return found()
+
+
+def approval_id(site, run, cents=5, number=1):
+    return entries(site, run, f"asked refund {cents} ", number)[number - 1]["what"].split()[-1]
+
+
+def keys(site, run, beginning="paid"):
+    return [one["key"] for one in entries(site, run, beginning)]
+
+
+def tokens(run):
+    shown = []
+    for chunk in run.stream():
+        shown = [*shown, chunk.value] if chunk.kind == "value" else []
+    return shown
+
+
+@pytest.mark.parametrize("agent", APIS)
+@pytest.mark.parametrize("stream", [True, False])
+def test_tokens_are_streamed_and_each_call_is_made_once(site, model, agent, stream):
+    run = site.start("ask", prompt := script([PAY]), {"agent": agent, "stream": stream})
+    assert result(run) == "paid 5" and site.effects(run) == ["paid 5"] and model.turns(prompt) == [0, 1]
+    assert tokens(run) == (["paid ", "5"] if stream else [])
+
+
+@pytest.mark.parametrize("agent", APIS)
+def test_a_failed_or_cut_response_is_retried(site, model, agent):
+    model.faults[prompt := script("Do not pay")] = ["error", "cut"]
+    run = site.start("ask", prompt, {"agent": agent})
+    assert result(run) == "".join(tokens(run)) == "Do not pay" and model.turns(prompt) == [0, 0, 0]
+
+
+def test_tools_run_in_parallel(site):
+    run = ask(site, [call("hold", gate="a"), call("hold", gate="b")])
+    entries(site, run, "holding", 2)
+    site.open_gate(f"{run.id}-b")
+    entries(site, run, "passed b")
+    site.open_gate(f"{run.id}-a")
+    assert result(run) == "passed a | passed b"
+
+
+def test_a_killed_agent_repeats_no_recorded_call(site, model):
+    prompt = script([PAY], [call("pay", cents=6), call("hold", gate="a")])
+    run = site.start("ask", prompt, {"tool_options": {"hold": {"lease": 3, "backoff": 0.01}}})
+    entries(site, run, "holding")
+    site.await_events(run, "activity_task_completed", 4)
+    site.await_events(run, "workflow_task_completed", 5)
+    site.processes.started[-1].end()
+    site.open_gate(f"{run.id}-a")
+    site.worker()
+    assert result(run) == "paid 5 | paid 6 | passed a" and model.turns(prompt) == [0, 1, 2] and len(keys(site, run)) == 2
+    assert len(held := keys(site, run, "holding")) > 1 and len(set(held)) == 1
+
+
+@pytest.mark.parametrize("agent", APIS)
+@pytest.mark.parametrize("given", ["same", None, ""][: 2 + IS_LONG])
+def test_calls_with_repeated_or_missing_ids_have_their_own_keys(site, given, agent):
+    same = call("pay", given, cents=5)
+    run = ask(site, [same, same], [same], agent=agent)
+    assert result(run) == "paid 5 | paid 5 | paid 5" and len(set(keys(site, run))) == 3
+
+
+def test_after_a_reset_a_key_stays_with_its_arguments(site, model):
+    run = site.start("ask", prompt := script([call("pay", "a", cents=5)]), {})
+    result(run)
+    model.replaced[prompt] = [[call("pay", "a", cents=6)], [call("pay", "b", cents=5)]]
+    site.reset(run)
+    first, other, again = (one["key"] for one in entries(site, run, "paid", 3))
+    assert first == again != other
+
+
+@long
+def test_concurrent_runs_need_names_for_their_keys(site):
+    result(named := site.start("branches", script([PAY]), True))
+    assert len(set(keys(site, named))) == 2
+    only(site, strict=True)
+    run = site.start("branches", script([PAY]), False)
+    wait_for("both pause", lambda: sum(bool(one.pause) for one in run.describe().steps) == 2)
+    assert site.effects(run) == []
+
+
+def test_an_approval_counts_only_for_its_call(site):
+    five, six = call("refund", "same", cents=5), call("refund", "same", cents=6)
+    run = ask(site, [five, six, PAY], [five])
+    first, second = approval_id(site, run), approval_id(site, run, 6)
+    for name, decision in (first, True), (first, True), ("same", True), (second, False), (second, True):
+        run.signal(name, decision)
+    run.signal(approval_id(site, run, number=2), False)
+    assert result(run).count("refunded") == 1
+    assert sorted(one for one in site.effects(run) if "asked" not in one) == ["paid 5", "refunded 5"]
+
+
+@long
+def test_only_true_approves(site):
+    run = ask(site, [REFUND])
+    run.signal(approval_id(site, run), "no")
+    assert "return True or False" in site.stall(run).message and "refunded 5" not in site.effects(run)
+    run.terminate()
+
+
+def test_errors_of_tools_are_retried_or_told_to_the_model(site):
+    run = ask(site, [call("flaky"), call("handled"), call("pay", cents="x"), call("bill")], tool_options={"flaky": {"backoff": 0.01}})
+    worked, handled, _, bill = result(run).split(" | ")
+    assert worked == "worked" and "ask for less" in handled and "1.50" in bill
+    assert sorted(site.effects(run)) == ["ask for less", "tried", "tried"] and len(set(keys(site, run, "tried"))) == 1
+
+
+@long
+def test_an_operator_completes_a_tool_with_its_plain_result(site):
+    run = ask(site, [call("flaky")], tool_options={"flaky": {"attempts": 1, "on_max_attempts": "pause"}})
+    await_pause(site, run, "ConnectionError")
+    run.complete_step(next(one.pause for one in run.describe().steps if one.pause), "by phone")
+    assert result(run) == "by phone" and site.effects(run) == ["tried"]
+
+
+@long
+def test_an_unstorable_result_pauses_without_a_retry(site):
+    await_pause(site, run := ask(site, [call("unstorable")]), "UnstorableResult")
+    assert site.effects(run) == ["acted"]
+
+
+def test_only_a_tool_in_the_function_may_change_its_dependencies(site):
+    turns = [call("add", item="a")], [call("add", item="b")]
+    assert result(ask(site, *turns, in_function=["add"])) == "a | a,b"
+    assert "add has changed Basket.items" in await_pause(site, ask(site, *turns), "UnstorableResult")
+
+
+@long
+def test_a_limit_of_the_framework_fails_the_run_unless_it_is_caught(site):
+    assert failure(ask(site, [PAY], limited=True)).type in ("UsageLimitExceeded", "MaxTurnsExceeded")
+    assert site.result("catch", script([PAY]), {"limited": True}) == "limit"
+
+
+@pytest.mark.parametrize("ending", ["Cancelled", "Declined"])
+@pytest.mark.parametrize("is_inner", [False, True][: 1 + IS_LONG])
+def test_a_compensation_waits_for_a_running_tool(site, model, ending, is_inner):
+    prompt = script([call("hold", gate="a"), *[call("decline")] * (ending == "Declined")])
+    run = site.start("in_saga", script([call("delegate", input=prompt)]) if is_inner else prompt)
+    entries(site, run, "holding")
+    run.cancel() if ending == "Cancelled" else site.open_gate(f"{run.id}-decline")
+    wait_for("the tool is aborted", (site.folder / f"{run.id}-aborted").exists)
+    site.open_gate(f"{run.id}-a")
+    assert failure(run).type == ending and site.effects(run)[-2:] == ["passed a", "undone"] and model.turns(prompt) == [0]
+
+
+@long
+def test_a_tool_cannot_swallow_a_cancellation(site, model):
+    run = site.start("catch", prompt := script([call("swallow")], [PAY]), {"in_function": ["swallow"]})
+    site.await_events(run, "activity_task_completed", 2)
+    run.cancel()
+    assert failure(run).type == "Cancelled" and model.turns(prompt) == [0]
+
+
+@long
+def test_a_function_catches_the_failure_of_a_tool_by_its_class(site):
+    run = site.start("catch", script([call("delegate", input=script([call("decline")]))]), {})
+    site.open_gate(f"{run.id}-decline")
+    assert result(run) == "declined"
+
+
+@long
+def test_a_cancellation_ends_the_wait_for_an_approval(site):
+    approval_id(site, run := site.start("catch", script([REFUND]), {}))
+    run.cancel()
+    assert failure(run).type == "Cancelled"
+
+
+def test_a_deploy_may_change_prompts_but_not_remove_a_called_tool(site, model):
+    only(site, cache=0)
+    run = site.start("catch", prompt := script([PAY], [REFUND]), {})
+    name, deployed, draft = approval_id(site, run), site.folder / f"{run.id}-agent", site.folder / "draft"
+    draft.write_text("without_pay")
+    draft.replace(deployed)
+    run.signal(name, True)
+    assert "TMPRL1100" in site.stall(run).message and model.turns(prompt) == [0, 1]
+    draft.write_text("changed")
+    draft.replace(deployed)
+    assert result(run) is None and model.turns(prompt) == [0, 1, 2] and "Be kind." in model.last(prompt)
+    assert len(keys(site, run)) == len(keys(site, run, "refunded")) == 1
+
+
+def test_a_second_turn_has_the_former_messages_and_new_keys(site, model):
+    prompts = [script([call("pay", "same", cents=5)], "First answer"), script([call("pay", "same", cents=5)])]
+    run = site.start("chat", prompts, {})
+    assert result(run) == [20, 20] and len(set(keys(site, run))) == 2 and "First answer" in model.last(prompts[1])
+
+
+@long
+def test_dynamic_instructions_are_recorded(site, model):
+    result(run := site.start("ask", prompt := script([PAY]), {"agent": "dynamic"}))
+    assert site.effects(run) == ["Greet Ada.", "paid 5", "Greet Ada."] and "Greet Ada." in model.last(prompt)
+
+
+def test_structured_output_has_its_type(site):
+    turn = [call("final_result", total="2.50")] if site.options["framework"] == "pydantic" else json.dumps({"total": "2.50"})
+    assert result(ask(site, turn, agent="structured")) == "total=Decimal('2.50')"
+
+
+@long
+def test_each_tool_of_an_inner_agent_has_its_own_key(site):
+    run = site.start("chat", [script([call("delegate", input=script([PAY, PAY])), PAY])], {})
+    assert result(run) == [40] and len(set(keys(site, run))) == len(site.effects(run)) == 3
+
+
+@long
+def test_an_agent_within_a_step_works_but_gets_no_key(site):
+    counts = site.result("chat", [script([call("nest", input=script("Hello"))])], {})
+    assert counts == [30 if site.options["framework"] == "pydantic" else 20]
+    only(site, strict=True)
+    run = ask(site, [call("nest", input=script([PAY]))])
+    assert "would all share one" in await_pause(site, run, "UnknownKey") and site.effects(run) == []
+
+
+@long
+def test_hooks_may_begin_steps(site):
+    run = ask(site, "Hello", agent="hooked", in_function=["Hooks"])
+    assert result(run) == "Hello" and site.effects(run) == ["audited"]
+
+
+@pytest.mark.parametrize(
+    ("options", "remedy"),
+    [
+        ({"agent": "hooked"}, "in_function=['Hooks']"),
+        ({"agent": "remote_tools"}, "from a function tool"),
+        ({"asks": False}, "pass the option approve"),
+        ({"tool_options": {"pya": {"attempts": 1}}}, "['pya']: choose among"),
+        ({"tool_options": {"pay": {"name": "x"}}}, "no option name"),
+    ],
+)
+def test_a_refusal_precedes_all_effects_and_cannot_be_caught(site, options, remedy):
+    run = site.start("catch", script([REFUND]), options)
+    assert remedy in site.stall(run).message and site.effects(run) == []
+    run.terminate()
+
+
+def test_output_functions_and_validators_are_steps(site):
+    only(site, framework="pydantic")
+    run = ask(site, *([call("submit", total=total)] for total in (-1, 10, 3)), agent="submitting")
+    assert result(run) == "total=Decimal('3')"
+    assert site.effects(run) == ["submitted -1", "submitted 10", "checked 10", "submitted 3", "checked 3"]
+
+
+def test_approvals_work_after_a_handoff_and_within_an_inner_agent(site):
+    only(site, framework="openai")
+    first = script([call("transfer_to_billing", total="2")], [call("delegate", input=script([REFUND]))])
+    run = site.start("chat", [first, script([PAY])], {"agent": "triage"})
+    run.signal(approval_id(site, run), True)
+    assert result(run) == [50, 20]
+    assert [one for one in site.effects(run) if "asked" not in one] == ["handed over 2", "refunded 5", "paid 5"]
+
+
+def test_guardrails_are_steps(site, model):
+    only(site, framework="openai")
+    run = ask(site, [call("pay", cents=500)], [PAY], agent="guarded")
+    assert result(run) == "capped | paid 5" and site.effects(run) == ["screened", "capped", "paid 5", "screened"]
+    run = site.start("ask", prompt := script([PAY], "forbidden"), {"agent": "guarded"})
+    assert failure(run).type == "InputGuardrailTripwireTriggered" and model.turns(prompt) == []

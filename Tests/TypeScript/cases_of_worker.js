@@ -332,17 +332,32 @@ const effect = (node) => async (attempt) => {
   pay(node.name)(attempt);
   await sleep(1000 * (node.seconds ?? 0), undefined, { signal: attempt.signal });
   if (node.fails || attempt.number <= node.stumbles) throw node.fails ? new Failed(node.name) : new Error("try again");
+  if (node.declines) throw new Failed("declined", { type: "Declined", details: [node.name, attempt.number] });
   return [node.name, attempt.number];
 };
+
+const declined = (error) => (error.type === "Declined" ? error.details : Promise.reject(error));
+
+// The ledger knows a run's program by its id.
+const generatedItem = app.function("generated_item", (ctx, { parent, part }) =>
+  ctx.child(generated.options({ id: `${parent}/item-${part.name}` }), part),
+);
 
 const generated = app.function("generated", async (ctx, program) => {
   const options = { attempts: 100, backoff: 50, backoffMax: "1s" };
   async function run(node) {
     const { kind, name, parts } = node;
+    if (node.shows) ctx.setProgress({ step: name });
+    if (node.declines) return ctx.step(name, effect(node), options).catch(declined);
     if (kind === "step") return ctx.step(name, effect(node), options);
     if (kind === "sleep") return ctx.sleep(1000 * node.seconds);
     if (kind === "signal") return ctx.receive(name);
-    if (kind === "child") return ctx.child(generated.options({ id: `${ctx.id}/${name}` }), parts[0]);
+    if (kind === "map") {
+      const items = parts.map((part) => ({ parent: ctx.id, part }));
+      return ctx.map(generatedItem, items, { limit: node.limit });
+    }
+    const labels = node.labelled && { attributes: { Node: name } };
+    if (kind === "child") return ctx.child(generated.options({ id: `${ctx.id}/${name}`, ...labels }), parts[0]);
     if (kind === "all") return each(parts, run);
     if (kind === "race")
       return run({ kind: "step", name: `${name}:${await ctx.race(parts.map((part) => () => run(part).then(() => part.name)))}` });

@@ -7,10 +7,16 @@ from workflow_features.generated_workflows import paths
 
 
 class Generator:
-    def __init__(self, random):
+    def __init__(self, random, has_new_calls=False):
+        """The new calls are those that the SDKs of 0.5.0 lack."""
+        self.has_new_calls = has_new_calls
         self.random, self.numbers = random, itertools.count()
 
     def node(self, kind, **fields):
+        if self.has_new_calls and kind == "step":
+            fields |= {"shows": self.random.random() < 0.3, "declines": not fields.get("fails") and self.random.random() < 0.2}
+        if self.has_new_calls and kind == "child":
+            fields["labelled"] = self.random.random() < 0.5
         return {"kind": kind, "name": f"{kind}{next(self.numbers)}", **fields}
 
     def sequence(self, depth, is_child=False):
@@ -18,11 +24,14 @@ class Generator:
 
     def part(self, depth, is_child):
         random = self.random
-        match kind := random.choice(["step", "step", "sleep"] + ["signal"] * (not is_child) + ["child", "all", "race", "saga"] * (depth > 0)):
+        nested = ["child", "all", "race", "saga"] + ["map"] * self.has_new_calls
+        match kind := random.choice(["step", "step", "sleep"] + ["signal"] * (not is_child) + nested * (depth > 0)):
             case "step" | "sleep" | "signal":
                 return self.node(kind, seconds=0.01 + random.random() / 5, stumbles=int(random.random() < 0.1))
             case "all" | "race":
                 return self.node(kind, parts=[self.sequence(depth - 1, is_child) for _ in range(2)])
+            case "map":
+                return self.node(kind, limit=random.randint(1, 2), parts=[self.part(depth - 1, True) for _ in range(random.randint(0, 3))])
         block = self.sequence(depth - 1, is_child or kind == "child")
         if kind == "saga" and random.random() < 0.5:
             block["parts"].append(self.node("step", fails=True))
@@ -70,8 +79,19 @@ class Judge:
                     assert len(self.winners(node)) <= 1, node
                 case "sequence":
                     assert all(self.is_done(first) for first, later in itertools.combinations(node["parts"], 2) if self.acted(later)), node
+                case "map":
+                    for index, part in enumerate(node["parts"]):
+                        assert not self.acted(part) or sum(not self.is_done(one) for one in node["parts"][:index]) < node["limit"], node
                 case "saga" if self.acted(node) and (fails(node) or not self.is_done(node)):
                     assert node["name"] in self.attempts, f"{node} has not compensated"
+
+    def check_listed(self, run, entries):
+        """A run of the program, as a list shows it. It sets its progress before the step that it names."""
+        nodes = {path[-1]["name"]: path[-1] for path in paths(self.program)}
+        name = run.id.rpartition("/")[2]
+        assert run.attributes.get("Node") == (name if nodes.get(name, {}).get("labelled") else None), run
+        if run.progress is not None or any(one["id"] == run.id and nodes.get(one["what"], {}).get("shows") for one in entries):
+            assert nodes[run.progress["step"]]["shows"], run
 
     def expected(self, node):
         """The result of a run that has completed. No attempt follows the one that is recorded."""

@@ -513,12 +513,26 @@ async def limited(ctx, queue):
     return await asyncio.gather(*(ctx.options(queue=queue).step(hold, name) for name in "ab"))
 
 
+class Declined(Failed):
+    def __init__(self, name: str, number: int):
+        super().__init__("declined")
+        self.name, self.number = name, number
+
+
 async def effect(node):
     write(node["name"], key=attempt().key)
     await asyncio.sleep(node.get("seconds", 0))
     if node.get("fails") or attempt().number <= node.get("stumbles", 0):
         raise Failed(node["name"]) if node.get("fails") else OSError("try again")
+    if node.get("declines"):
+        raise Declined(node["name"], attempt().number)
     return [node["name"], attempt().number]
+
+
+@app.function
+async def generated_item(ctx, item):
+    """The ledger knows a run's program by its id."""
+    return await ctx.child(generated.options(id=f"{item['parent']}/item-{item['part']['name']}"), item["part"])
 
 
 @app.function
@@ -531,13 +545,21 @@ async def generated(ctx, program):
     async def do(node):
         match node["kind"]:
             case "step":
-                return await ctx.options(**options(node)).step(effect, node)
+                if node.get("shows"):
+                    ctx.set_progress({"step": node["name"]})
+                try:
+                    return await ctx.options(**options(node)).step(effect, node)
+                except Declined as error:
+                    return [error.name, error.number]
+            case "map":
+                return await ctx.map(generated_item, [{"parent": ctx.id, "part": part} for part in node["parts"]], limit=node["limit"])
             case "sleep":
                 return await ctx.sleep(node["seconds"])
             case "signal":
                 return await ctx.receive(node["name"])
             case "child":
-                return await ctx.child(generated.options(id=f"{ctx.id}/{node['name']}"), node["parts"][0])
+                labels = {"attributes": {"Node": node["name"]}} if node.get("labelled") else {}
+                return await ctx.child(generated.options(id=f"{ctx.id}/{node['name']}", **labels), node["parts"][0])
             case "all":
                 return await asyncio.gather(*map(do, node["parts"]))
             case "race":

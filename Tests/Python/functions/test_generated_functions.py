@@ -57,7 +57,7 @@ async def run_all(site, programs, harm):
 def test_generated_functions_end_rightly_under_faults(processes, language):
     groups, drawn = Groups(processes, 3 if IS_LONG else 1), random.Random(SEED)
     groups.spread("shop", 3)
-    programs = {f"run-{SEED}-{number}": Generator(drawn).sequence(2) for number in range(COUNT)}
+    programs = {f"run-{SEED}-{number}": Generator(drawn, has_new_calls=True).sequence(2) for number in range(COUNT)}
     with Site(processes, ",".join(node.address for node in groups.nodes), language, namespace="shop", lease=LEASE) as site:
         workers = [site.worker(cache=cache) for cache in (1000, 0)]
 
@@ -79,8 +79,13 @@ def test_generated_functions_end_rightly_under_faults(processes, language):
         entries = collections.defaultdict(list)
         for entry in site.ledger():
             entries[entry["id"].split("/")[0]].append(entry)
+        listed = list(site.client.list(site.app.remote("generated", queue=site.queue)))
+        assert programs.keys() <= {run.id for run in listed}
         for name, program in programs.items():
             (judge := Judge(program, entries[name])).check_effects()
+            for run in listed:
+                if run.id.split("/")[0] == name:
+                    judge.check_listed(run, entries[name])
             assert results[name] == "cancelled" or results[name] == judge.expected(program), name
         assert sum(one.is_running for one in workers) == 2 and not any("TMPRL1100" in one.err.text for one in workers)
         print(f"{COUNT} runs, {list(results.values()).count('cancelled')} cancelled, {len(site.ledger())} attempts")

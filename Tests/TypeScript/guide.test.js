@@ -71,11 +71,14 @@ test("a cancellation aborts a step", async (t) => {
 });
 
 test("messages reach their workflows", async (t) => {
-  const { app, purchase, approve, review, raiseFunds, fundraiser } = example("messages");
+  const { app, purchase, approve, review, withdraw, raiseFunds, fundraiser } = example("messages");
   await served(t, app);
   const approved = await purchase.start(900);
   await approve(approved.id);
   equal(await approved.result(), "receipt for 900");
+  const withdrawn = await purchase.start(1);
+  await withdraw.start(withdrawn.id);
+  await rejects(withdrawn.result(), { type: "Cancelled" });
   const reviewed = await purchase.start(800);
   await review.start(reviewed.id, 800);
   equal(await reviewed.result(), "receipt for 800");
@@ -99,7 +102,7 @@ test("a card keeps its points when it continues as new", async (t) => {
 });
 
 test("parallel work and children complete", async (t) => {
-  const { app, fulfill, askForReview, track, reserveInTime, dispatch } = example("parallel");
+  const { app, fulfill, askForReview, track, reserveInTime, dispatch, restock } = example("parallel");
   await served(t, app, { namespace: "default" });
   equal(await result(fulfill.options({ id: "f" }), ["pen", "ink"]), ["reservation of pen", "reservation of ink"]);
   await askForReview.handle("review-f").result();
@@ -108,6 +111,7 @@ test("parallel work and children complete", async (t) => {
   await run.signal("delivered");
   equal([await run.result(), await result(track)], ["on time", "late"]);
   equal(await result(dispatch, "pen"), "shipped with the label of pen");
+  equal(await result(restock, ["pen", "ink"]), ["reservation of pen", "reservation of ink"]);
   equal(await result(reserveInTime, ["cap"]), "tried all");
   equal(effects().slice(-2), ["reserved cap", "mailed the reservations have ended"]);
 });

@@ -100,6 +100,10 @@ async def test_messages_reach_their_workflows() -> None:
         run = await messages.purchase.start(800)
         await messages.review.start(run.id, 800)
         assert await run.result() == "receipt for 800"
+        run = await messages.purchase.start(1)
+        await messages.withdraw.start(run.id)
+        with pytest.raises(raftoral.RunFailed, match="Cancelled"):
+            await run.result()
         await messages.raise_funds()
         with pytest.raises(raftoral.RunFailed, match="validator"):
             await (await messages.fundraiser.start(1)).update("donate", -1)
@@ -129,6 +133,7 @@ async def test_parallel_work_and_children_complete() -> None:
         await run.signal("delivered")
         assert await run.result() == "on time" and await result(parallel.track) == "late"
         assert await result(parallel.dispatch, "pen") == "shipped with the label of pen"
+        assert await result(parallel.restock, ["pen", "ink"]) == ["reservation of pen", "reservation of ink"] and len(effects()) == 2
 
 
 @in_event_loop

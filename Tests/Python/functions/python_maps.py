@@ -64,6 +64,8 @@ async def guarded(ctx, limit):
 async def misuses(ctx, kind):
     if kind == "progress":
         ctx.set_progress("x" * 2_047)
+    if kind in ("set", "sets"):
+        await ctx.map(app.remote("one", queue=app.queue), {"a", "b"} if kind == "set" else [{"tags": {"a", "b"}}], limit=1)
     function = {"body": work, "self": misuses, "id": one.options(id="one")}.get(kind, one)
     await ctx.map(function, ["a"] * (250_001 if kind == "count" else 1), limit=1_001 if kind == "limit" else 1)
 

@@ -62,7 +62,7 @@ def peak(site):
 def record(site, name):
     """With RAFTORAL_FUNCTIONS=record, it adds the histories that later SDKs must replay, if they are missing."""
     if "record" in VARIANTS and not (path := RECORDS / f"{site.language}-map-{name}.jsonl.xz").exists():
-        text = site.command("export", "-n", site.queue, "--out", "-")
+        text = site.command("export", "-n", site.queue, "--out", "-").replace(f"{REPOSITORY}/", "")
         path.write_bytes(lzma.compress(text.replace(site.queue, "recorded").encode()))
 
 
@@ -176,6 +176,8 @@ def test_changed_items_stall_even_a_lax_run_and_another_limit_does_not(site, cha
 def test_misuse_stalls_with_its_remedy(site):
     site.worker()
     remedies = {"body": "a durable function", "id": "option id", "count": "250000 items", "limit": "1 to 1000", "progress": "2049 bytes"}
+    if site.language == "python":
+        remedies |= {"set": "sorted(items)", "sets": "holds a set"}
     for kind, remedy in (remedies | {"self": "its own slot"}).items():
         assert remedy in site.stall(site.start("misuses", kind)).message
     assert not site.ledger()

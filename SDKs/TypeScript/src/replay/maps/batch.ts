@@ -55,8 +55,8 @@ class Items extends Window {
   }
 
   private giveBack(): void {
-    const { order, begunCount, runningCount, report } = this;
-    if ((report && this.parts.has(report)) || (order.isOnly && begunCount === this.entries.length)) return;
+    const { order, begunCount, runningCount } = this;
+    if ((this.report && this.parts.has(this.report)) || (order.isOnly && begunCount === this.entries.length)) return;
     if (runningCount > KEPT_SHARE * this.reportedCount) return;
     this.reportedCount = runningCount;
     this.report = this.send(order.parent, bundle({ run: this.run.firstRunId, begun: begunCount, running: runningCount }));

@@ -71,14 +71,14 @@ export class Member extends Child {
 
   /** A reset leaves the children after its point running. Such a one has this id, and must end first. */
   noteRefusal(): void {
-    const { window, refusalCount } = this;
-    const startToFireTimeout = duration(Math.min(1_000 * 2 ** refusalCount, RESTART_MILLISECONDS_MAX));
+    const { window } = this;
+    const startToFireTimeout = duration(Math.min(1_000 * 2 ** this.refusalCount, RESTART_MILLISECONDS_MAX));
     window.forget(this);
     const timer = new Errand(
       window,
       "restart",
       (timerId) => ({ commandType: CommandType.START_TIMER, startTimerCommandAttributes: { timerId, startToFireTimeout } }),
-      () => new Member(window, this.name, this.first, this.start, refusalCount + 1),
+      () => new Member(window, this.name, this.first, this.start, this.refusalCount + 1),
     );
     timer.isWork = false;
     window.advance();

@@ -19,7 +19,7 @@ _THREAD_COUNT = 10
 def _thread_count() -> int:
     """A step that waited for a pool would use up its attempts. One connection is left for the async ORM."""
     pools = [getattr(connection, "pool", None) for connection in connections.all() if connection.vendor == "postgresql"]
-    return max(1, min([_THREAD_COUNT, *(pool.max_size - 1 for pool in pools if pool)]))
+    return max(1, min([_THREAD_COUNT, *(int(pool.max_size) - 1 for pool in pools if pool)]))
 
 
 class Command(BaseCommand):

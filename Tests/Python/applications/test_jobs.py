@@ -17,7 +17,7 @@ def hold(what, job_id):
     while (DATA / f"hold-{what}-{job_id[:3]}").exists():
         time.sleep(0.05)
 
-app = raftoral.App("reports", strict=True, lease=3)
+app = raftoral.App("reports", strict=True)
 '''
 
 

@@ -17,8 +17,8 @@ from .descriptions import RunDescription
 from .functions import Target
 from .handle import Handle
 from .lists import PAGE_RUN_COUNT_MAX, Page, RunInfo, Selection, Status
-from .schedule_handle import ScheduleHandle, set_schedule
 from .loops import LoopThread, start_loop
+from .schedule_handle import ScheduleHandle, set_schedule
 from .starts import pack_input, start
 from .streams import Chunk
 

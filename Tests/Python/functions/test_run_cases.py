@@ -119,6 +119,7 @@ def test_a_list_has_each_id_of_its_function_once(app, server):
 
     for status in None, "running":
         expected = ids(app.obey.list(status=status))
+        assert app.obey.page(status=status, size=len(expected))[1] is None
         seen, cursor = app.obey.page(status=status, size=2)
         app.obey.start()
         for run in continued, *waiting:

@@ -84,6 +84,9 @@ class Selection:
         if token and not after and self.status != "paused" and not runs[-1].HasField("close_time"):
             moment = await self._last_change(runs[0].start_time.ToMilliseconds())
             runs, token = await self._read(self._query(moment), size, b"")
+        # The server gives each full page a token, also the last one.
+        if token and not (await self._read(self._query(moment), 1, token))[0]:
+            token = b""
         return list(map(info_of, runs)), f"{moment}.{base64.urlsafe_b64encode(token).decode().rstrip('=')}" if token else None
 
     def _query(self, moment: int) -> str:

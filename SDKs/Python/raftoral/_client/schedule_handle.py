@@ -1,5 +1,6 @@
 """The schedules that code creates, with arguments."""
 
+import asyncio
 import uuid
 from datetime import timedelta
 from typing import Any
@@ -19,6 +20,8 @@ from .writes import REPEAT, Write
 
 # How often one call tries to replace a schedule that others change at the same time.
 REPLACEMENT_COUNT_MAX = 20
+# The longest random pause grows by this with each try.
+_BACKOFF_SECONDS = 0.05
 
 
 async def _describe(client: Client, function: Target, id: str) -> pb.DescribeScheduleResponse:
@@ -55,13 +58,14 @@ async def set_schedule(client: Client, function: Target, id: str, when: str | ti
         values.put(None, action.header.fields[FORMAT_HEADER])
     await function._app._limits.declare(client)
     with Write("the change of", id, REPEAT, "schedule"):
-        for tries_left in reversed(range(REPLACEMENT_COUNT_MAX)):
+        for count in range(1, REPLACEMENT_COUNT_MAX + 1):
             try:
                 await _store(client, function, id, {"spec": spec_of(when), "action": {"start_workflow": action}})
                 break
             except CallError as error:
-                if not tries_left or error.code not in ("ALREADY_EXISTS", "NOT_FOUND", "FAILED_PRECONDITION"):
+                if count == REPLACEMENT_COUNT_MAX or error.code not in ("ALREADY_EXISTS", "NOT_FOUND", "FAILED_PRECONDITION"):
                     raise
+            await asyncio.sleep(client.channel.random.random() * count * _BACKOFF_SECONDS)
     return ScheduleHandle(function, id, client)
 
 

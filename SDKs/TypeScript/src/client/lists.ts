@@ -92,7 +92,9 @@ export class Selection {
       moment = await this.lastChange(lengthOf(runs[0].startTime));
       [runs, token] = await this.read(this.query(moment), size);
     }
-    return { runs: runs.map(infoOf), cursor: token.length ? `${moment}.${token.toString("base64url")}` : undefined };
+    // The server gives each full page a token, also the last one.
+    const hasMore = token.length > 0 && (await this.read(this.query(moment), 1, token))[0].length > 0;
+    return { runs: runs.map(infoOf), cursor: hasMore ? `${moment}.${token.toString("base64url")}` : undefined };
   }
 
   /**

@@ -1,6 +1,7 @@
 // The schedules that code creates, with arguments.
 
 import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import { UsageError } from "../errors";
 import type { StartOptions } from "../options";
 import type { ScheduleHandle } from "../runs";
@@ -13,6 +14,8 @@ import { REPEAT, Write } from "./writes";
 
 // How often one call tries to replace a schedule that others change at the same time.
 const REPLACEMENT_COUNT_MAX = 20;
+// The longest random pause grows by this with each try.
+const BACKOFF_MILLISECONDS = 50;
 
 /** Refuses the schedule of another function. The arguments stay encoded. */
 async function describe(client: Client, { name, queue }: Target, scheduleId: string): Promise<api.DescribeScheduleResponse> {
@@ -55,6 +58,7 @@ export async function setSchedule(
       const isRace = ["ALREADY_EXISTS", "NOT_FOUND", "FAILED_PRECONDITION"].includes(codeOf(error));
       if (!isRace || count === REPLACEMENT_COUNT_MAX) new Write("the change of", id, REPEAT, "schedule").fail(error);
     }
+    await sleep(Math.random() * count * BACKOFF_MILLISECONDS);
   }
 }
 

@@ -72,7 +72,8 @@ class PythonAPI:
     def lines(self) -> set[str]:
         lines: set[str] = set()
         waiting: list[Name] = []
-        for title, module in ("raftoral", self.package / "__init__.py"), ("raftoral.testing", self.package / "testing.py"):
+        for module in *self.package.glob("[a-z]*.py"), *self.package.glob("[a-z]*/__init__.py"), self.package / "__init__.py":
+            title = ".".join(module.relative_to(self.package.parent).with_suffix("").parts).removesuffix(".__init__")
             [exports] = (each.value for each in self.modules[module] if isinstance(each, ast.Assign) and declared_names(each) == ["__all__"])
             lines.update(f"{title}: {name}" for name in ast.literal_eval(exports))
             waiting += filter(None, (self.resolve(module, name) for name in ast.literal_eval(exports)))

@@ -8,7 +8,7 @@ from sqlalchemy import URL, create_engine, func, select
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, sessionmaker
 
 DATA = Path(os.environ.get("DATA", "."))
-engine = create_engine(URL.create("sqlite", database=str(DATA / "shop.sqlite")))
+engine = create_engine(URL.create("sqlite", database=str(DATA / "shop.sqlite")), connect_args={"timeout": 60})
 Session = sessionmaker(engine)
 
 

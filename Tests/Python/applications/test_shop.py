@@ -57,11 +57,14 @@ def test_each_order_is_booked_once_through_a_kill_an_outage_and_a_deploy(deploym
 
     shop.edit("shop.py", "import charge", "import book, charge")
     shop.edit("shop.py", 'ctx.set_progress("shipped")', 'await ctx.step(book, "thanked", order.customer); ctx.set_progress("thanked")')
+    shop.edit("shop.py", "attempts=2", "attempts=10")
     shop.deploy()
     for _ in range(2):
         shop.http.post(f"/orders/{ids[0]}/retry", params={"pause": step["pause"]}).raise_for_status()
     for id in ids[1:]:
         decide(shop, id)
+    with shop.outage():
+        assert shop.http.get("/").is_success
     decide(shop, "rejected", False)
     wait_for("the end of all orders", lambda: get(shop, "/orders", status="running")["count"] == 0)
     booked = [(id, *entry) for id in ids for entry in (("charged", 900), ("shipped", 0), ("thanked", 0))]

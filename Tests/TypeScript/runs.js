@@ -19,6 +19,9 @@ const salting = {
     payloads.map(({ metadata, data }) => ({ metadata: { encoding: metadata.inner }, data: Buffer.from(data).reverse() })),
 };
 
+const objects = new Map();
+const store = { put: async (name, data) => objects.set(name, data), get: async (name) => objects.get(name) };
+
 const obey = app.function("obey", async (ctx, progress) => {
   if (progress !== undefined) ctx.setProgress(progress);
   const order = await ctx.receive("go");
@@ -55,7 +58,7 @@ async function call(name, options, handle, method, args, keywords) {
 }
 
 async function main() {
-  const options = given.salted ? { codec: salting } : {};
+  const options = given.salted ? { codec: salting, store } : {};
   await app.connect(given.address, options);
   let serving;
   for await (const line of createInterface({ input: process.stdin })) {

@@ -18,6 +18,7 @@ app = raftoral.App(given["queue"], strict=given["strict"], lease=120)
 @dataclasses.dataclass
 class Receipt:
     code: int
+    scan: str = ""
 
 
 class Salting:
@@ -86,7 +87,7 @@ async def call(blocking, name, options, handle, method, args, keywords):
 
 
 async def main():
-    options = {"codec": Salting()} if given["salted"] else {}
+    options = {"codec": Salting(), "store": f"memory://{app.queue}"} if given["salted"] else {}
     blocking = app.connect_blocking(given["address"], **options) if given["blocking"] else None
     async with app.connect(given["address"], **options), contextlib.AsyncExitStack() as serving:
         while line := await asyncio.to_thread(sys.stdin.readline):

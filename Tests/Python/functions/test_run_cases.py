@@ -162,7 +162,8 @@ def test_a_description_says_why_a_run_waits(app):
 
 
 @needs_raftoral
-def test_an_answer_acts_once_and_only_on_its_pause(connect, server):
+@pytest.mark.parametrize("size", [0, 3 << 20])
+def test_an_answer_acts_once_and_only_on_its_pause(connect, server, size):
     app = connect(salted=True)
     app.ask("serve")
     run, single = app.pay.start(2), app.pay.start(1)
@@ -179,7 +180,7 @@ def test_an_answer_acts_once_and_only_on_its_pause(connect, server):
     with refused("NOT_FOUND"):
         run.fail_step(second["pause"])
     for _ in range(2):
-        run.complete_step(third, {"code": 81})
+        run.complete_step(third, {"code": 81, "scan": "x" * size})
         assert run.result() == 81
     with refused("NOT_FOUND"):
         run.complete_step(third, {"code": 82})

@@ -40,7 +40,7 @@ class Pause:
         try:
             await self._send("complete", pb.StepResult(metadata=encoded.metadata, data=encoded.data))
         except CallError as error:
-            # The server knows a repetition by its bytes, which differ each time with a codec that encrypts.
+            # The server knows a repetition by its bytes, which differ each time with a store, or a codec that encrypts.
             if error.code != "NOT_FOUND" or await self._stored_result() != result:
                 raise
 
@@ -58,5 +58,7 @@ class Pause:
             if event.activity_task_scheduled_event_attributes.activity_id == self.step_id:
                 scheduled_id = event.event_id
             elif (end := event.activity_task_completed_event_attributes).scheduled_event_id == scheduled_id:
-                return await self.client.channel.decode(end.result)
+                await self.client.channel.decode(end.result)
+                await self.client.channel.transfers.resolve(end.result, self.client.settings.timeout)
+                return end.result
         return None

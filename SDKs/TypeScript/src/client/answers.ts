@@ -1,7 +1,7 @@
 // The three answers to a paused step. Each names one pause of one run, so a late or repeated answer cannot reach another.
 
 import { isDeepStrictEqual } from "node:util";
-import { UsageError } from "../errors";
+import { ignore, UsageError } from "../errors";
 import { decode } from "../wire/protobuf";
 import { FORMAT_2 } from "../wire/rules";
 import type * as api from "../wire/schema";
@@ -58,7 +58,7 @@ export class Pause {
     try {
       await this.send("complete", decode(`${carrier}Request`, data).input.payloads[0]);
     } catch (error) {
-      // The server knows a repetition by its bytes, which differ each time with a codec that encrypts.
+      // The server knows a repetition by its bytes, which differ each time with a store, or a codec that encrypts.
       if (codeOf(error) !== "NOT_FOUND" || !isDeepStrictEqual(await this.storedValues(), FORMAT_2.unpackAll(result))) throw error;
     }
   }
@@ -78,6 +78,7 @@ export class Pause {
       const { scheduledEventId, result } = event.activityTaskCompletedEventAttributes;
       if (scheduledEventId !== scheduledId) continue;
       await this.client.unseal("Payloads", result);
+      await this.client.channel.transfers.resolve("Payloads", result, { patience: this.client.settings.timeout, check: ignore });
       return FORMAT_2.unpackAll(result);
     }
     return [];

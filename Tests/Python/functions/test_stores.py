@@ -1,0 +1,99 @@
+"""The stores of large values, the examples of their page, and the bounds of transfers."""
+
+import asyncio
+import os
+import threading
+from types import SimpleNamespace
+
+import pytest
+import raftoral
+from raftoral._wire import transfers, values
+from raftoral._wire.references import OBJECT_BYTE_COUNT_MAX, Reference, new_name
+from raftoral._wire.stores import open_store
+from raftoral._worker import cache, large_values
+
+from backups.object_stores import REGION, Moto, with_variables
+from functions.programs import output
+from functions.sites import PYTHON, needs_raftoral, node_command
+from support.reference_data import REPOSITORY
+
+
+@needs_raftoral
+def test_the_example_of_python_works_with_s3_and_two_permissions(address, tmp_path):
+    with Moto(tmp_path) as moto:
+        url = moto.bucket() + "/values"
+        variables = moto.variables | moto.user(["s3:PutObject", "s3:GetObject"])
+        variables |= {"RAFTORAL_ADDRESS": address, "AWS_DEFAULT_REGION": REGION, "no_proxy": "*"}
+        code = f"import asyncio; from guide.large_values import main; asyncio.run(main({url!r}))"
+        assert output(REPOSITORY / "Examples/Functions", *with_variables(variables), *PYTHON, "-c", code) == "3000000\n"
+        assert len(moto.keys(url)) >= 2
+
+
+@needs_raftoral
+def test_the_example_and_the_bounds_of_typescript(address, tmp_path):
+    output(tmp_path, "env", f"RAFTORAL_ADDRESS={address}", *node_command(), REPOSITORY / "Tests/TypeScript/stores.test.js")
+
+
+@pytest.mark.parametrize("scheme", ["", "file://"])
+def test_a_folder_syncs_an_object_with_its_path_and_never_overwrites_it(tmp_path, monkeypatch, scheme):
+    synced, store, name = [], open_store(f"{scheme}{tmp_path}"), new_name()
+    monkeypatch.setattr(os, "fsync", lambda descriptor: synced.append(os.fstat(descriptor).st_ino))
+    store.put(name, b"first")
+    assert synced == [path.stat().st_ino for path in (tmp_path / name, (tmp_path / name).parent, tmp_path)]
+    with pytest.raises(FileExistsError):
+        store.put(name, b"second")
+    assert store.get(name, 4) == b"firs"
+
+
+def test_a_wrong_store_is_refused(tmp_path):
+    for wrong in "", tmp_path / "unmounted", "unknown://127.0.0.1/values", {}:
+        with pytest.raises(raftoral.UsageError, match="store"):
+            open_store(wrong)
+
+
+def test_hanging_transfers_are_given_up_and_their_threads_are_bounded(monkeypatch):
+    monkeypatch.setattr(transfers, "TRANSFER_SECONDS", 0.01)
+    gate, former = threading.Event(), set(threading.enumerate())
+
+    async def hang():
+        own = transfers.Transfers(None, None)
+        return await asyncio.gather(*(own.retry("upload", 0, 0, gate.wait) for _ in range(100)), return_exceptions=True)
+
+    try:
+        assert {error.code for error in asyncio.run(hang())} == {"UNAVAILABLE"}
+        assert sum(one.name == "raftoral-store" for one in set(threading.enumerate()) - former) <= 64
+    finally:
+        gate.set()
+
+
+def test_a_message_with_too_many_bytes_is_refused_before_any_download():
+    packed = values.pack()
+    packed.payloads.extend([Reference(new_name(), OBJECT_BYTE_COUNT_MAX, "").payload()] * 5)
+    with pytest.raises(raftoral.UsageError, match="send less"):
+        asyncio.run(transfers.Transfers(None, None).resolve(packed, 0))
+
+
+def test_large_runs_evict_only_each_other():
+    runs = cache.Cache(10)
+    for name, size, left in ("a", 0, "a"), ("b", 300, "ab"), ("c", 200, "abc"), ("d", 100, "acd"), ("e", 600, "ae"), ("f", 0, "aef"):
+        runs.put(name, cache.Entry(SimpleNamespace(evict=lambda: None), large_byte_count=size << 20))
+        assert "".join(runs.entries) == left
+
+
+def test_a_worker_bounds_its_downloads_and_what_it_keeps():
+    large = large_values.LargeValues(SimpleNamespace(channel=SimpleNamespace(loop=SimpleNamespace(time=lambda: 0))))
+
+    async def load(name, size):
+        with large.keeping(name) as done:
+            async with large.room(size << 20):
+                loading = large.loading_byte_count >> 20
+                await asyncio.sleep(0)
+                done.objects[Reference(name, size << 20, "")] = b""
+        return loading
+
+    async def burst():
+        return await asyncio.gather(*map(load, "abcd", [100, 100, 400, 100]))
+
+    assert asyncio.run(burst()) == [100, 200, 400, 100] and list(large.kept) == ["c", "d"]
+    large.expire(large_values.KEPT_SECONDS + 1)
+    assert not large.kept

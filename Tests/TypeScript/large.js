@@ -46,10 +46,11 @@ const tour = app.function("tour", async (ctx, text, isContinued) => {
 
 app.function("holds", async (ctx, size, count = 1) => {
   const make = () => write("make") ?? "x".repeat(size);
+  const lease = 1000 * Math.max(20, OPTIONS.lease);
   let total = 0;
   ctx.onUpdate("poke", (given) => given.length);
   try {
-    for (let index = 0; index < count; index++) total += (await ctx.step("make", make, { lease: "20s" })).length;
+    for (let index = 0; index < count; index++) total += (await ctx.step("make", make, { lease })).length;
     await ctx.receive("go");
   } catch {
     return "caught";

@@ -73,7 +73,7 @@ async def tour(ctx, text, is_continued=False):
 async def holds(ctx, size, count=1):
     ctx.on_update("poke", lambda given: len(given))
     try:
-        texts = [await ctx.options(lease=20).step(make, size) for _ in range(count)]
+        texts = [await ctx.options(lease=max(20, OPTIONS["lease"])).step(make, size) for _ in range(count)]
         await ctx.receive("go")
     except Exception:  # noqa: BLE001
         return "caught"

@@ -207,7 +207,9 @@ def test_a_history_beyond_its_limit_stalls_until_that_is_raised(site, store):
 
 @long
 @needs_raftoral
-def test_values_of_100_mb_work_and_those_beyond_the_limit_pause_their_step(site):
+def test_values_of_100_mb_work_and_those_beyond_the_limit_pause_their_step(site, store):
+    # On a busy machine, this much JSON takes longer than the usual lease.
+    site.configure({"store": store}, lease=120)
     site.worker()
     text = "0123456789" * 10_000_000
     is_equal = site.result("echo", text) == text

@@ -87,21 +87,22 @@ class Transfers:
         """Replaces its large values by references, each once its object is durable."""
         # The readers of a stream need no store.
         is_batch = isinstance(message, pb.RecordActivityTaskHeartbeatRequest) or getattr(message, "signal_name", "") == STREAM_SIGNAL
-        if is_batch or not self.is_large(message):
+        if is_batch or not self.store:
             return
         boxes: Boxes = []
-        sized = sorted(((one.ByteSize(), one) for one in payloads_of(message, boxes, "movable")), key=lambda pair: -pair[0])
-        total, large = sum(size for size, _ in sized), []
-        for size, payload in sized:
-            if size > INLINE_BYTE_COUNT_MAX or total > self.room and size > _REFERENCE_BYTE_COUNT:
+        # `ByteSize` would serialize them, too.
+        pairs = [(one, one.SerializeToString(deterministic=True)) for one in payloads_of(message, boxes, "movable")]
+        total, large = sum(len(data) for _, data in pairs), []
+        for payload, data in sorted(pairs, key=lambda pair: -len(pair[1])):
+            if (size := len(data)) > OBJECT_BYTE_COUNT_MAX:
                 values.check_size(payload, "a value", OBJECT_BYTE_COUNT_MAX)
+            if size > INLINE_BYTE_COUNT_MAX or total > self.room and size > _REFERENCE_BYTE_COUNT:
                 total -= size - _REFERENCE_BYTE_COUNT
-                large.append(payload)
-        await _all(self.replace(payload, patience, done) for payload in large)
+                large.append((payload, data))
+        await _all(self.replace(payload, data, patience, done) for payload, data in large)
         repack(boxes)
 
-    async def replace(self, payload: pb.Payload, patience: float, done: Transferred | None) -> None:
-        data = payload.SerializeToString(deterministic=True)
+    async def replace(self, payload: pb.Payload, data: bytes, patience: float, done: Transferred | None) -> None:
         key = await asyncio.to_thread(checksum, data) if done else ""
         uploads = done.uploads if done else {}
         if key not in uploads:

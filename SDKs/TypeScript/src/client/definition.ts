@@ -150,6 +150,11 @@ export class Definition implements DurableFunction<unknown[], unknown> {
   declaration(): Declaration | undefined {
     const [when, scheduleId] = [this.declared.schedule, `${this.queue}/${this.name}`];
     if (when === undefined) return undefined;
-    return { scheduleId, when, start: this.startFields(scheduleId, undefined, true, this.keyOf([])), isStrict: this.app.isStrict };
+    return {
+      scheduleId,
+      when,
+      start: this.startFields(scheduleId, undefined, true, this.keyOf([])),
+      isStrict: this.app.isStrict,
+    };
   }
 }

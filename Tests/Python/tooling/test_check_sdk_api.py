@@ -19,7 +19,7 @@ CHANGES = [
     (f"{PYTHON}/testing.py", "def replay(app: App, path", "def replay(app: App, file", "'replay: def replay(app: App, path"),
     (f"{TYPESCRIPT}/index.d.ts", " Cancelled,", "", "'raftoral: Cancelled' is gone"),
     (f"{TYPESCRIPT}/options.d.ts", "attempts?:", "attempts:", "'StepOptions: attempts?: number' is gone"),
-    (f"{TYPESCRIPT}/types.d.ts", ' | "paused"', "", "'Status: type Status"),
+    (f"{TYPESCRIPT}/runs.d.ts", ' | "paused"', "", "'Status: type Status"),
     (f"{TYPESCRIPT}/testing.d.ts", "skip(span", "skip(id: string, span", "'Environment: skip(id: string, span: Duration)"),
 ]
 

@@ -214,6 +214,7 @@ test("a worker serves clients until SIGTERM", async (t) => {
 
 test("runs are listed, answered and scheduled", { timeout: PATIENCE }, async (t) => {
   const runs = example("runs");
+  effects();
   await served(t, runs.app);
   async function paused() {
     const broken = t.mock.method(example("services"), "sendMail", () => Promise.reject(new Error("down")));

@@ -276,6 +276,7 @@ async def test_runs_are_listed_answered_and_scheduled() -> None:
                 await asyncio.sleep(0.05)
         return run, pauses[0]
 
+    effects()
     async with serve(runs.app):
         for choice, status, count in ("try again", "completed", 1), ("sent by hand", "completed", 1), ("give up", "failed", 0):
             run, pause = await paused()

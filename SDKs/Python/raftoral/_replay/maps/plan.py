@@ -82,7 +82,7 @@ def _has_set(item: object) -> bool:
             pending += value.values() if isinstance(value, Mapping) else value
         else:
             declared = dataclasses.fields(value) if dataclasses.is_dataclass(value) else getattr(value, "__attrs_attrs__", ())
-            names = [field.name for field in declared] or getattr(type(value), "model_fields", ())
+            names = [field.name for field in declared] or getattr(type(value), "model_fields", [])
             pending += [getattr(value, name, None) for name in names]
     return False
 

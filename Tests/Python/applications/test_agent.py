@@ -20,6 +20,7 @@ def refunds(site):
         return sorted(bank.execute("SELECT number, cents FROM refunds"))
 
 
+@pytest.mark.variant
 def test_a_person_approves_in_the_browser(deployment, browser):
     site = deployment("agent", MODEL="", DO_NOT_TRACK=1)
     with site.one_command():

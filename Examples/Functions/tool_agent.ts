@@ -32,7 +32,10 @@ async function* lines(body: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
 }
 
 async function complete({ model, tools }: Agent, messages: Message[], { emit, signal }: Attempt): Promise<Message> {
-  const offered = [...tools].map(([name, { description, parameters }]) => ({ type: "function", function: { name, description, parameters } }));
+  const offered = [...tools].map(([name, { description, parameters }]) => ({
+    type: "function",
+    function: { name, description, parameters },
+  }));
   const response = await fetch(`${model.url}/chat/completions`, {
     method: "POST",
     headers: { authorization: `Bearer ${model.key}`, "content-type": "application/json" },
@@ -50,7 +53,11 @@ async function complete({ model, tools }: Agent, messages: Message[], { emit, si
     }
     for (const { index, function: part } of choice?.delta?.tool_calls ?? []) {
       // Some models repeat or omit their ids.
-      const call = calls.get(index) ?? { id: `call_${messages.length}_${index}`, type: "function", function: { name: "", arguments: "" } };
+      const call = calls.get(index) ?? {
+        id: `call_${messages.length}_${index}`,
+        type: "function",
+        function: { name: "", arguments: "" },
+      };
       call.function.name += part?.name ?? "";
       call.function.arguments += part?.arguments ?? "";
       calls.set(index, call);
@@ -63,7 +70,9 @@ async function complete({ model, tools }: Agent, messages: Message[], { emit, si
 /** Equal arguments give equal text, whatever their order and spacing. Undefined for invalid JSON. */
 function canonical(text: string): string | undefined {
   const sorted = (_: string, value: unknown): unknown =>
-    value && typeof value === "object" && !Array.isArray(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value;
+    value && typeof value === "object" && !Array.isArray(value)
+      ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+      : value;
   try {
     return JSON.stringify(JSON.parse(text || "{}"), sorted);
   } catch {
@@ -92,7 +101,11 @@ export async function runAgent(ctx: Context, agent: Agent, messages: Message[]):
     const reply = await ctx.step(`model-${runId}-${turn}`, (attempt) => complete(agent, messages, attempt));
     messages.push(reply);
     if (!reply.tool_calls) return reply.content;
-    const results = reply.tool_calls.map(async (call) => ({ role: "tool", tool_call_id: call.id, content: await callTool(call.function) }));
+    const results = reply.tool_calls.map(async (call) => ({
+      role: "tool",
+      tool_call_id: call.id,
+      content: await callTool(call.function),
+    }));
     messages.push(...(await Promise.all(results)));
   }
   throw new Failed(`the model has not answered within ${TURN_COUNT_MAX} turns`, { type: "TooManyTurns" });

@@ -46,8 +46,9 @@ def make_failure(error: Exception) -> None:
     """No deploy mends what a model has answered. So such an error fails the run, and `except` still finds it by its class."""
     if not isinstance(error, Failed):
         vars(error).setdefault("message", str(error))
-        vars(error)["type"] = type(error).__name__
-        error.__class__ = _failing(type(error))
+        kind: Any = type(error)
+        vars(error)["type"] = kind.__name__
+        error.__class__ = _failing(kind)
 
 
 class AgentRun:
@@ -162,7 +163,7 @@ class AgentRun:
             return decision
 
         self.check_running()
-        return await asyncio.gather(*(self.begin(decide(*call)) for call in calls))
+        return list(await asyncio.gather(*(self.begin(decide(*call)) for call in calls)))
 
     def begin(self, coroutine: Any) -> asyncio.Task[Any]:
         task = asyncio.create_task(coroutine)

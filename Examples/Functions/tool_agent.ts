@@ -21,7 +21,7 @@ export type Agent = {
 
 const TURN_COUNT_MAX = 20;
 
-async function* lines(body: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+async function* lines(body: AsyncIterable<Uint8Array>): AsyncGenerator<string, void, undefined> {
   const decoder = new TextDecoder();
   let rest = "";
   for await (const bytes of body) {

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralModel
 import RaftoralTemporalMessages
 
@@ -43,6 +44,20 @@ extension TestCluster {
         let request = Temporal.Request(
             meta: .init(updateID: name), input: Temporal.Input(name: name, args: Payload.null.list).encoded())
         execute(.update(request: .init(workflowExecution: .init(workflowID: "w"), request: request)))
+    }
+
+    func events(of id: RunID) -> [Temporal.EventType] {
+        guard let history = self[1].machine.run(id.index)?.history else { return [] }
+        return (1...history.count).compactMap { history.event($0)?.eventType }
+    }
+
+    /// Drops this event of the workflow "w" and all later ones. Returns the new run.
+    func reset(before eventID: Int64) throws -> RunID {
+        let request = Temporal.ResetWorkflowExecutionRequest(
+            workflowExecution: .init(workflowID: "w"), workflowTaskFinishEventID: eventID, requestID: "reset")
+        let result = execute(.reset(.init(runID: "reset", request: request)))
+        guard case .started(let index, _, _, _) = result else { throw TestFailure("\(result)") }
+        return RunID(group: 1, index: index)
     }
 
     /// What a check before a deployment says. It has a loop and a clock of its own.

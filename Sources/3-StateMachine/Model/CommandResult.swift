@@ -119,6 +119,8 @@ public enum Effect: Equatable, Sendable {
     case stalled(RunID)
     /// Somebody asks the run to end.
     case cancelRequested(RunID)
+    /// The run was paused or unpaused.
+    case changed(RunID)
     /// Entries find the run no more.
     case forgotten(RunID)
 }

@@ -162,6 +162,8 @@ public final class WorkflowRun {
     package var keyOrigins: [StepKeys.Origin] = []
     /// False for one whose time to begin has not come.
     package var isDue = true
+    /// An operator has paused the whole run.
+    package var isPaused = false
     /// The entry that asks it to end; 0: none does.
     package var cancelIndex: LogIndex = 0
     package var cancelReason = ""

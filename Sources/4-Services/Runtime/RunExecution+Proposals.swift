@@ -34,6 +34,10 @@ extension RunExecution {
     func propose(
         _ command: Command, failures: Int = 0, _ settle: @escaping (RunExecution, CommandResult) -> Verdict
     ) {
+        if run.isPaused, case .end = command {
+            pause.heldEnd = command
+            return
+        }
         let workCount = if case .checkpoint = command { 1 } else { 0 }
         unfinishedWorkCount += workCount
         runtime.propose(command) { [self] outcome in

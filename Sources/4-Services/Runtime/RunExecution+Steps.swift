@@ -65,8 +65,7 @@ extension RunExecution {
                 return StepOutcome(failure: excess, attempt: series.token.attempt)
             } catch is AttemptPostponed {
                 postponedCount += 1
-                let pause = AttemptPostponed.pace.backoff(after: postponedCount)
-                try await delay(pause, as: makeDelayID(), outlastsTask: series.claim.mayHaveBegun)
+                try await postponeAttempt(count: postponedCount, outlastsTask: series.claim.mayHaveBegun)
                 if lastError == nil { series.beginning = runtime.clock.now }
                 if let lastError, series.remaining(at: runtime.clock.now) == 0 {
                     return StepOutcome(failure: runtime.bounded(describe(lastError)), attempt: series.token.attempt - 1)

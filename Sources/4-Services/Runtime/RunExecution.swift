@@ -88,8 +88,9 @@ final class RunExecution {
     var hasSagas = false
     /// Compensations that have failed for good, and of which no error has told.
     var failedCompensations: [StepFailed] = []
-    /// Waits of its steps for the ends of other runs.
-    private var runWaitCount = 0
+    /// The reasons to need no execution slot: a pause, and the waits of its steps for the ends of other runs.
+    private var slotReleaseCount = 0
+    var pause = RunPause()
     /// Calls that wait for what the cluster brings: a time, a signal, the end of what others do.
     var openWaits: Set<UInt32> = []
     var messageWaits = MessageWaits()
@@ -293,6 +294,7 @@ final class RunExecution {
 
     /// Tells the run's tasks, which are at rest, the next record. False when there is none to tell.
     func deliverNext() -> Bool {
+        guard !run.isPaused else { return false }
         while let next = deliveries.first, calls.gate?.delays(next.index) != true {
             deliveries.remove(next)
             if next.position == Self.cancellation {
@@ -357,14 +359,14 @@ final class RunExecution {
             }
     }
 
-    func waitForRunBegan() {
-        runWaitCount += 1
-        if runWaitCount == 1 { runtime.releaseSlot(self) }
+    func releaseSlot() {
+        slotReleaseCount += 1
+        if slotReleaseCount == 1 { runtime.releaseSlot(self) }
     }
 
-    func waitForRunEnded() {
-        runWaitCount -= 1
-        if runWaitCount == 0 { runtime.reacquireSlot(self) }
+    func reacquireSlot() {
+        slotReleaseCount -= 1
+        if slotReleaseCount == 0 { runtime.reacquireSlot(self) }
     }
 
     /// True when nothing happens until the cluster brings what the function waits for: the execution can be thrown away, replay brings it back.

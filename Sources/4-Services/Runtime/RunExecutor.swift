@@ -23,6 +23,8 @@ final class RunExecutor: TaskExecutor {
     let workflowType: String
     let uuid: String
     let epoch: Epoch
+    /// For the attempts that wait for a thread.
+    let isPaused = Atomic(false)
     // Set by the first job, before any other exists. All jobs of a task have its address, which saves asking for its id.
     nonisolated(unsafe) private var rootJob: UInt = 0
     // Guarded by the scheduler's lock.

@@ -35,12 +35,12 @@ package func waitingForRun<Output, Failure: Error>(
 ) async throws(Failure) -> Output {
     guard let run = StepScope.current?.run else { return try await wait() }
     let loop = run.scheduler.loop
-    loop.start { run.execution?.waitForRunBegan() }
-    defer { loop.start { run.execution?.waitForRunEnded() } }
+    loop.start { run.execution?.releaseSlot() }
+    defer { loop.start { run.execution?.reacquireSlot() } }
     return try await wait()
 }
 
-/// The body has not begun, because the node has no lease or is stopping, or the run is frozen. That does not count as an attempt.
+/// The body has not begun, because the node has no lease or is stopping, or the run is frozen or paused. That does not count as an attempt.
 struct AttemptPostponed: Error {
     /// The pauses between the checks.
     static let pace = RetryPolicy(initialBackoff: .milliseconds(50), backoffMax: .seconds(1))
@@ -49,6 +49,7 @@ struct AttemptPostponed: Error {
 extension RunExecution {
     var admitsAttempt: Bool {
         !executor.scheduler.isFinishing.load(ordering: .relaxed) && runtime.admitsAttempt() && !runtime.isFrozen(id)
+            && !run.isPaused
     }
 
     /// Runs the body of a step where it belongs, and comes back to the run's own executor.
@@ -61,8 +62,9 @@ extension RunExecution {
         guard admitsAttempt else { throw AttemptPostponed() }
         if target == .threadPool, let threads = ownThreads ?? runtime.stepExecutor {
             let admitsAttempt: @Sendable () -> Bool = {
-                [scheduler = executor.scheduler, hasLease = runtime.admitsAttempt] in
-                !scheduler.isFinishing.load(ordering: .relaxed) && hasLease()
+                [executor, hasLease = runtime.admitsAttempt] in
+                !executor.scheduler.isFinishing.load(ordering: .relaxed) && !executor.isPaused.load(ordering: .relaxed)
+                    && hasLease()
             }
             let isSimulated = runtime.stepExecutor === executor.scheduler.loop
             let scope = StepScope(run: executor, executor: threads.asUnownedTaskExecutor())

@@ -83,8 +83,8 @@ public final class WorkflowRuntime {
     package var isBarred: (WorkflowRun) -> Bool = { _ in false }
     /// Set: the code is only checked against what is recorded. Hears of each rest of an execution.
     var onRest: ((RunExecution) -> Void)?
-    /// Executions that wait for other runs. They hold no place: those runs may need it.
-    private var waitingForRuns: Set<RunID> = []
+    /// Executions that are paused, or wait for other runs. They hold no slot, because other runs may need it.
+    private var slotless: Set<RunID> = []
     private var isFull = false
     /// Tasks of executions that have not ended yet, those of stopped executions included.
     public private(set) var taskCount = 0
@@ -138,6 +138,9 @@ public final class WorkflowRuntime {
                 if executions[run] == nil { reconcile(run) }
             case .cancelRequested(let run):
                 executions[run]?.cancelRequested()
+                if executions[run] == nil { reconcile(run) }
+            case .changed(let run):
+                executions[run]?.followPause()
                 if executions[run] == nil { reconcile(run) }
             case .waiting(let run): executions[run]?.didBecomeIdle()
             }
@@ -216,7 +219,7 @@ public final class WorkflowRuntime {
     }
 
     /// True when no run does anything until time passes, or others bring something.
-    package var isAtRest: Bool { queue.isEmpty && executions.values.allSatisfy(\.isAtRest) }
+    package var isAtRest: Bool { queue.isEmpty && executions.values.allSatisfy { $0.isAtRest || $0.restsInPause } }
 
     public var executingRunCount: Int { executions.count }
     public var queuedRunCount: Int { queued.count }
@@ -272,7 +275,9 @@ public final class WorkflowRuntime {
             guard !runs.needsFetch(id) else { return fetchQueued() }
             queue.removeFirst()
             queued.remove(id)
-            guard let run = runs.run(id), isMine(run), executions[id] == nil, !isBarred(run) else { continue }
+            guard let run = runs.run(id), isMine(run), executions[id] == nil, !run.isPaused, !isBarred(run) else {
+                continue
+            }
             guard let definition = registry.definition(type: run.type, version: run.version) else {
                 unregistered.insert(run)
                 if let reason = waitingReason(of: id) {
@@ -303,13 +308,13 @@ public final class WorkflowRuntime {
 
     private func drop(_ id: RunID) {
         resting.remove(id)
-        waitingForRuns.remove(id)
+        slotless.remove(id)
         executions.removeValue(forKey: id)?.stop()
     }
 
     /// True when one more run can execute, if need be instead of one that only waits.
     private func makePlace() -> Bool {
-        if executions.count - waitingForRuns.count < max(1, limits.executingRunCountMax) { return true }
+        if executions.count - slotless.count < max(1, limits.executingRunCountMax) { return true }
         while let id = resting.first {
             resting.remove(id)
             guard executions[id]?.onlyWaits == true, !awaitingActors.contains(id) else { continue }
@@ -361,14 +366,14 @@ public final class WorkflowRuntime {
 
     func releaseSlot(_ execution: RunExecution) {
         guard executions[execution.id] === execution else { return }
-        waitingForRuns.insert(execution.id)
+        slotless.insert(execution.id)
         startQueued()
     }
 
     /// At once, though others may have all the places: it has begun already.
     func reacquireSlot(_ execution: RunExecution) {
         guard executions[execution.id] === execution else { return }
-        waitingForRuns.remove(execution.id)
+        slotless.remove(execution.id)
     }
 
     func taskEnded() { taskCount -= 1 }

@@ -120,6 +120,11 @@ extension Auditor {
                 if event.eventType == .workflowTaskStarted, event.time > begin.time {
                     report(.pausesHold, "event \(event.eventID) of \(run.name) begins a task")
                 }
+                if [.workflowExecutionCompleted, .workflowExecutionFailed, .workflowExecutionContinuedAsNew].contains(
+                    event.eventType), run.isOfSwift
+                {
+                    report(.pausesHold, "the code of \(run.name) has ended it in its pause")
+                }
                 guard event.eventType == .workflowExecutionUnpaused else { continue }
                 pause = nil
                 for attempt in attempts

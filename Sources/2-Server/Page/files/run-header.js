@@ -107,7 +107,7 @@ function runButtons(state, isNarrow) {
   if (info.closeTime) return [query, resetButton, startAgainButton(state)];
   const isPaused = words(info.status, "STATUS") === "paused";
   const signal = actionButton("Signal", () => actions.signal(subject));
-  const others = [actionButton("Update", () => actions.update(subject)), query, info.taskQueue !== FUNCTION_QUEUE &&
+  const others = [actionButton("Update", () => actions.update(subject)), query,
     actionButton(`${isPaused ? "Unpause" : "Pause"} workflow`, () => actions.togglePause(subject, isPaused))];
   const ends = [actionButton("Cancel", () => actions.cancel(subject)),
     actionButton("Terminate", () => actions.terminate(subject), "danger")];

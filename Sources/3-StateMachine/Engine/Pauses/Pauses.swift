@@ -5,7 +5,7 @@ import RaftoralTemporalMessages
 extension Execution { package var pause: PausePart { PausePart(run: self) } }
 
 /// A paused run gets no workflow task and no attempt of an activity. Its stored status stays `running`, so all that holds for an
-/// open run holds for it. Tasks that workers have already may end as usual.
+/// open run holds for it. Tasks that workers have already may end as usual. The owner of a Swift run holds its code and steps.
 /// - State: `pauses`.
 package struct PausePart: RunPart {
     package let run: Execution
@@ -24,7 +24,7 @@ package struct PausePart: RunPart {
     func begin(
         _ request: Temporal.PauseWorkflowExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        try requireWorker()
+        try requireLevel(change.rules)
         if run.state.pauses.contains(where: { request.requestID.repeats($0.requestID) }) {
             reached("a workflow's pause is repeated")
             return .done
@@ -39,17 +39,20 @@ package struct PausePart: RunPart {
         if !change.injectedBugs.ignoresPauses { run.activities.hold() }
         // While a worker has the task, the event is buffered. So that task cannot end the run, or continue it as new.
         run.record(event, needsWorker: false, &change)
+        run.swift.notifyOwner()
         return .done
     }
 
     func end(
         _ request: Temporal.UnpauseWorkflowExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        if run.isSwiftWorkflow, change.rules.resumesStalledRuns { return try run.swift.resume(request, change) }
-        try requireWorker()
+        try requireLevel(change.rules)
         if run.state.pauses.contains(where: { request.requestID.repeats($0.unpauseRequestID) }) {
             reached("the end of a workflow's pause is repeated")
             return .done
+        }
+        if run.isSwiftWorkflow, !run.isPaused || run.swift.wasResumed(by: request) {
+            return try run.swift.resume(request, change)
         }
         guard run.isPaused else { throw .precondition("workflow is not paused.") }
         let event = EventAttributes.workflowExecutionUnpausedEventAttributes(
@@ -57,6 +60,7 @@ package struct PausePart: RunPart {
         follow(event, at: change.now)
         run.record(event, &change)
         run.activities.release(&change)
+        run.swift.notifyOwner()
         return .done
     }
 
@@ -74,11 +78,11 @@ package struct PausePart: RunPart {
         }
     }
 
-    private func requireWorker() throws(ExecutionRejection) {
-        guard run.isSwiftWorkflow else { return }
+    private func requireLevel(_ rules: Rules) throws(ExecutionRejection) {
+        guard run.isSwiftWorkflow, !rules.pausesSwiftRuns else { return }
         throw .precondition(
-            "workflow '\(run.state.request.workflowID)' is a Swift workflow, and only workflows of workers can be paused: "
-                + "let its code wait for a signal instead")
+            "workflow '\(run.state.request.workflowID)' is a Swift workflow, which can be paused and resumed "
+                + "from protocol level \(Version.applicationsLevel) on: upgrade all nodes")
     }
 
     /// The new run of a reset is not paused.

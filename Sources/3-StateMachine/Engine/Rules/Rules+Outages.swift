@@ -12,6 +12,8 @@ extension Rules {
     package var namesCalls: Bool { isLevel10 }
     /// An operator resumes a stalled Swift run, and nothing else one that has stopped a node. Before: each new owner tried again.
     package var resumesStalledRuns: Bool { isLevel10 }
+    /// An operator can pause a Swift run. Before: that was refused.
+    var pausesSwiftRuns: Bool { isLevel10 }
     /// The group knows which Swift workflows each member has. Before: all were taken to have the same.
     package var hasCatalog: Bool { isLevel10 }
     /// The tasks of a durable function go only to workers that read its history's format. Before: to any worker.

@@ -227,8 +227,10 @@ public final class Execution {
             .workflowExecutionCancelRequested(
                 cause: request.reason, externalInitiatedEventID: initiatedEventID, externalWorkflowExecution: other,
                 identity: request.identity), links: request.links, &change)
-        // A run that waits for a limit has not begun either.
-        if waitsForLimit, change.rules.cancelsWaitingRuns { close(.canceled, .workflowExecutionCanceled(), change) }
+        // A run that waits for a limit has not begun either. Nor has a Swift run that was paused before its time or its slot.
+        let hasNotBegun =
+            waitsForLimit || isSwiftWorkflow && isPaused && state.firstTaskMilliseconds > 0 && !awaitsParent
+        if hasNotBegun, change.rules.cancelsWaitingRuns { close(.canceled, .workflowExecutionCanceled(), change) }
         return .done
     }
 

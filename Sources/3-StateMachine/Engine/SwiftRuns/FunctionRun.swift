@@ -36,7 +36,15 @@ package struct SwiftPart: RunPart {
         for id in 1...run.history.count { if let event = run.history.event(id) { follow(event) } }
         followPauses()
         followOpenSteps()
+        notifyOwner()
         run.swiftMemory.effects = []
+    }
+
+    /// Gives the runtime's view of the run what only the state has. A reset copies the events of a pause, but not the pause.
+    func notifyOwner() {
+        guard let function = run.function else { return }
+        function.isPaused = run.isPaused
+        run.swiftMemory.effects.append(.changed(run.id))
     }
 
     /// Applies the event to the runtime's view of the run.

@@ -69,6 +69,9 @@ struct SwiftCommands {
         case .end(let end):
             let (run, function) = try owned(end.run, end.epoch)
             try change.limits.check(end, of: function)
+            if run.isPaused, end.status != .terminated, end.status != .timedOut {
+                throw .unavailable("workflow '\(function.workflowID)' is paused, and ends when it is unpaused")
+            }
             let next = engine.rules.obeysAllFields && end.status == .completed ? end.next : nil
             if let next { try change.limits.check(next) }
             engine.update(run, &change) { run, change in

@@ -47,14 +47,18 @@ extension SwiftPart {
         run.swiftMemory.effects.append(.execute(run.id))
     }
 
+    func wasResumed(by request: Temporal.UnpauseWorkflowExecutionRequest) -> Bool {
+        request.requestID.repeats(run.state.function?.resumeRequestID ?? "")
+    }
+
     /// Has the owner execute a stalled run again. The new epoch voids a stall that is still on its way.
     func resume(_ request: Temporal.UnpauseWorkflowExecutionRequest, _ change: borrowing Change)
         throws(ExecutionRejection) -> ExecutionResult
     {
-        if request.requestID.repeats(run.state.function?.resumeRequestID ?? "") { return .done }
+        if wasResumed(by: request) { return .done }
         guard let function = run.function, !function.stalled.isEmpty else {
             throw .precondition(
-                "workflow '\(run.request.workflowID)' is a Swift workflow that has not stalled, so there is nothing to "
+                "workflow '\(run.request.workflowID)' is not paused and has not stalled, so there is nothing to "
                     + "resume. To answer a paused step, see 'raftoral step --help'")
         }
         reached("an operator resumes a stalled Swift run")

@@ -29,7 +29,7 @@ struct OwnerLosses {
             .cancelRequested(let run),
             .forgotten(let run), .stalled(let run):
             if !byRun.isEmpty { byRun[run] = nil }
-        case .execute: break
+        case .execute, .changed: break
         }
     }
 

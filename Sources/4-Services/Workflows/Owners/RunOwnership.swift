@@ -104,7 +104,7 @@ final class RunOwnership {
             switch effect {
             case .ended(let run): logFailure(of: run)
             case .ownerChanged: node.reconcileSoon()
-            case .completed(let id, _), .cancelRequested(let id):
+            case .completed(let id, _), .cancelRequested(let id), .changed(let id):
                 // A parked run may belong to an earlier incarnation, or to a node of the group that it has left.
                 if let run = machine.run(id),
                     run.owner == node.id

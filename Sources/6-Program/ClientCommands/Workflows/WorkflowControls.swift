@@ -65,7 +65,7 @@ extension WorkflowCommands {
 
     struct Pause: ClientCommand {
         static let info = CommandInfo(
-            name: "pause", summary: "Pause a workflow, so that workers get no new tasks for it.",
+            name: "pause", summary: "Pause a workflow, so that it begins no new tasks or steps.",
             details: "Running tasks can finish. Signals and timers are recorded for later.")
 
         @Include var options: ClientOptions

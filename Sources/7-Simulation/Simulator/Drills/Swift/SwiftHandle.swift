@@ -82,6 +82,23 @@ class SwiftHandle {
             TerminateWorkflowRequest(workflowID: id, reason: Self.reason, namespace: namespace, runUUID: run))
     }
 
+    /// Calls with the same number are repetitions.
+    func pause(_ number: Int = 1) async throws {
+        try await client.send(
+            Temporal.PauseWorkflowExecutionRequest(namespace: namespace, workflowID: id, requestID: "pause-\(number)"))
+    }
+
+    func unpause(_ number: Int = 1) async throws {
+        try await client.send(
+            Temporal.UnpauseWorkflowExecutionRequest(
+                namespace: namespace, workflowID: id, requestID: "unpause-\(number)"))
+    }
+
+    func expectListed(by filter: String) async throws {
+        let request = ListWorkflowsRequest(namespace: namespace, query: "WorkflowId = '\(id)' AND \(filter)")
+        try check("the runs with \(filter)", await client.send(request).workflows.count, is: 1)
+    }
+
     func describe(run: String = "") async throws -> DescribeWorkflowResponse {
         try await client.send(DescribeWorkflowRequest(workflowID: id, namespace: namespace, runUUID: run))
     }

@@ -40,10 +40,12 @@ extension TestCluster {
         execute(.signal(request: .init(workflowExecution: .init(workflowID: "w"), signalName: name, input: input)))
     }
 
-    func update(_ name: String) {
+    @discardableResult
+    func update(_ name: String, _ json: String = "null") -> ExecutionResult {
         let request = Temporal.Request(
-            meta: .init(updateID: name), input: Temporal.Input(name: name, args: Payload.null.list).encoded())
-        execute(.update(request: .init(workflowExecution: .init(workflowID: "w"), request: request)))
+            meta: .init(updateID: json == "null" ? name : json),
+            input: Temporal.Input(name: name, args: Payload(data: Array(json.utf8)).list).encoded())
+        return execute(.update(request: .init(workflowExecution: .init(workflowID: "w"), request: request)))
     }
 
     func events(of id: RunID) -> [Temporal.EventType] {

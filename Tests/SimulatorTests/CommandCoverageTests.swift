@@ -50,6 +50,9 @@ final class CommandCoverageTests: XCTestCase {
             options.plan = try Plan("nodes 1 shards \(shardCount) archive false\n" + races)
             XCTAssertGreaterThan(run(options, "races").executionsEnded, Race.Kind.allCases.count)
         }
+        var validators = SimulationOptions(seed: 1)
+        validators.plan = try Plan("nodes 1 shards 1 archive false\n1 0 drill swiftControls\n")
+        _ = run(validators, "validators")
         var failover = SimulationOptions(seed: 1)
         failover.onlyFailover = .liftedBound
         _ = run(failover, "failover")

@@ -80,7 +80,8 @@ extension ExecutionMachine {
         case .variableCompareAndSwap(let swap): try variables.apply(swap, in: self)
         case .variableDelete(let delete): try variables.apply(delete, in: self)
         case .settings(let settings): try apply(settings, context)
-        case .start, .checkpoint, .timerStart, .timerFire, .signalWait, .delegation, .end, .ownerChange, .stall,
+        case .start, .checkpoint, .timerStart, .timerFire, .signalWait, .delegation, .updateVerdict, .end, .ownerChange,
+            .stall,
             .execution:
             nil
         }

@@ -28,6 +28,8 @@ package struct CallTraits: OptionSet, Hashable, Sendable {
     package static var wasCancelled: Self { Self(rawValue: 1 << 6) }
     /// The code had visited its subjects in another order than an earlier execution.
     package static var isReordered: Self { Self(rawValue: 1 << 7) }
+    /// The wait for an update has a validator.
+    package static var hasValidator: Self { Self(rawValue: 1 << 8) }
 }
 
 extension CallMarks {

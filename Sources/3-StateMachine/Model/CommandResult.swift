@@ -119,7 +119,7 @@ public enum Effect: Equatable, Sendable {
     case stalled(RunID)
     /// Somebody asks the run to end.
     case cancelRequested(RunID)
-    /// The run was paused or unpaused.
+    /// The run was paused or unpaused, or other updates wait for its validators.
     case changed(RunID)
     /// Entries find the run no more.
     case forgotten(RunID)

@@ -11,6 +11,19 @@ package struct RunMessage {
     var byteCount: Int { name.utf8.count + value.byteCount + updateID.utf8.count }
 }
 
+/// An update that waits for the verdict of a validator, outside the history.
+package struct AdmittedUpdate {
+    package let index: LogIndex
+    package let name: String
+    package let value: Payload
+
+    package init(index: LogIndex, name: String, value: Payload) {
+        self.index = index
+        self.name = name
+        self.value = value
+    }
+}
+
 /// Signals and updates for a run, and the places of its function that wait for them.
 struct RunInbox {
     /// That the function has not asked for, oldest first.
@@ -19,6 +32,8 @@ struct RunInbox {
     private var waits: [(position: UInt32, kind: HistoryEventKind, name: String)] = []
     /// Updates that the function has and has not answered, by the place that waited for them.
     private var openUpdates: [UInt32: String] = [:]
+    /// The positions of the answers, by those of their waits.
+    private(set) var answers: [UInt32: UInt32] = [:]
 
     /// The place that gets the message. Nil: nobody waits for it, and it is kept.
     mutating func receive(_ message: RunMessage) -> UInt32? {
@@ -35,6 +50,10 @@ struct RunInbox {
 
     func firstWait(for kind: HistoryEventKind, _ name: String) -> Int? {
         waits.firstIndex { $0.kind == kind && $0.name.isExactly(name) }
+    }
+
+    func positions(waitingFor kind: HistoryEventKind, _ name: String) -> [UInt32] {
+        waits.filter { $0.kind == kind && $0.name.isExactly(name) }.map(\.position)
     }
 
     /// The oldest message that the place asks for. Nil: it waits.
@@ -57,5 +76,8 @@ struct RunInbox {
     /// The update that the function took at the place. Nil: none, or it is answered.
     func openUpdate(at position: UInt32) -> String? { openUpdates[position] }
 
-    mutating func didAnswer(at position: UInt32) { openUpdates[position] = nil }
+    mutating func didAnswer(at position: UInt32, by answer: UInt32) {
+        openUpdates[position] = nil
+        answers[position] = answer
+    }
 }

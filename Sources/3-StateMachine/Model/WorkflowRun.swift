@@ -164,6 +164,8 @@ public final class WorkflowRun {
     package var isDue = true
     /// An operator has paused the whole run.
     package var isPaused = false
+    /// Oldest first.
+    package var admittedUpdates: [AdmittedUpdate] = []
     /// The entry that asks it to end; 0: none does.
     package var cancelIndex: LogIndex = 0
     package var cancelReason = ""
@@ -268,7 +270,7 @@ extension WorkflowRun {
             guard record.isPending, let value = inbox.take(record.kind, record.key, at: record.position) else { return }
             records[place].value = value
             records[place].isPending = false
-        case .answer: record.answeredPosition.map { inbox.didAnswer(at: $0) }
+        case .answer: record.answeredPosition.map { inbox.didAnswer(at: $0, by: record.position) }
         case .variable: if record.key == Self.progressKey { progressPosition = record.position }
         case .step, .sideEffect, .timer, .activity, .child, .childStart, .sentSignal: break
         }
@@ -302,6 +304,17 @@ extension WorkflowRun {
     }
 
     package func waits(forUpdate name: String) -> Bool { inbox.firstWait(for: .update, name) != nil }
+
+    /// Always false in a run that began below protocol level 10, whose waits have no marks.
+    package func hasValidator(forUpdate name: String) -> Bool {
+        inbox.positions(waitingFor: .update, name).contains {
+            record(at: $0)?.call.traits.contains(.hasValidator) == true
+        }
+    }
+
+    package func answer(toUpdateAt position: UInt32) -> HistoryEvent? {
+        inbox.answers[position].flatMap { record(at: $0) }
+    }
 
     /// The id of the update that the record answers. Nil: it answers none that is open.
     package func update(answeredBy record: HistoryEvent) -> String? {

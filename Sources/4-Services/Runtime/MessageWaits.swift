@@ -29,14 +29,16 @@ struct MessageWaits {
         if received?.position != position { abandoned.insert(position) }
     }
 
+    func oldestOpenWait(for kind: HistoryEventKind, _ name: String) -> UInt32? {
+        open.first { $0.kind == kind && $0.name.isExactly(name) }?.position
+    }
+
     /// The position whose task gets the record. Nil: none does now.
     mutating func receiver(of record: HistoryEvent) -> UInt32? {
         guard abandoned.remove(record.position) != nil else { return record.position }
         // Without a value the abandoned wait has timed out.
         guard record.value != nil else { return nil }
-        if let wait = open.first(where: { $0.kind == record.kind && $0.name.isExactly(record.key) }) {
-            return wait.position
-        }
+        if let position = oldestOpenWait(for: record.kind, record.key) { return position }
         unclaimed.append(record)
         return nil
     }

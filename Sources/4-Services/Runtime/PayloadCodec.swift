@@ -46,6 +46,9 @@ extension RunExecution {
             case .delegation(var delegation):
                 delegation.input = try delegation.input.map(codec.stored)
                 return .delegation(delegation)
+            case .updateVerdict(var verdict):
+                verdict.value = try verdict.value.map(codec.stored)
+                return .updateVerdict(verdict)
             case .end(var end):
                 let input = try end.next?.input.map(codec.stored)
                 end.next?.input = input

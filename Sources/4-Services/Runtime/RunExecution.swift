@@ -94,6 +94,7 @@ final class RunExecution {
     /// Calls that wait for what the cluster brings: a time, a signal, the end of what others do.
     var openWaits: Set<UInt32> = []
     var messageWaits = MessageWaits()
+    var validators = UpdateValidators()
     /// The delays of sagas that wait for the end of what they have withdrawn.
     var withdrawalWaits: [WaitID] = []
     /// What the cluster could not withdraw.
@@ -152,6 +153,7 @@ final class RunExecution {
             execution.value.returned(outcome)
         }
         if run.cancelIndex > 0 { cancelRequested() }
+        followAdmittedUpdates()
     }
 
     /// Delivers the request in the order of the log, like all that is recorded. It ends the waits of the function. A step that has
@@ -350,7 +352,7 @@ final class RunExecution {
     var isAtRest: Bool {
         guard state != .stopped else { return true }
         guard isRunning, !waits.isEmpty, openBodyCount == 0, deliveries.isEmpty, retries.isEmpty else { return false }
-        guard calls.gate?.isWaiting != true else { return false }
+        guard calls.gate?.isWaiting != true, run.admittedUpdates.isEmpty else { return false }
         // The end of a pause that no task waits for is being proposed.
         guard run.pauses.allSatisfy({ $0.value.isRetried || openWaits.contains($0.key) }) else { return false }
         return executor.scheduler.isIdle(executor)

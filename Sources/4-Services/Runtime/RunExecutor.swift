@@ -173,6 +173,7 @@ final class RunScheduler: @unchecked Sendable {
                 case .cancel(let wait): executor.execution?.didCancelTask(of: wait)
                 }
             } else if executor.execution?.deliverNext() != true {
+                executor.execution?.validateUpdates()
                 executor.execution?.didBecomeIdle()
                 return
             }

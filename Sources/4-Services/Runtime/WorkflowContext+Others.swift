@@ -37,20 +37,30 @@ extension WorkflowContext {
         while true {
             let record = try await message(.signal, signal.name, durationMilliseconds: remaining)
             guard let payload = record.value else { return nil }
-            // An earlier wait, which was cancelled, may have received the signal.
-            let wait = execution.value.branches.caller.anchor.position.flatMap(execution.value.run.record)
-            let waited = UInt64(clamping: wait?.begunMilliseconds.map { record.timeMilliseconds &- $0 } ?? 0)
+            remaining = rest(of: remaining, after: record)
             switch try await read(record, by: { try JSON.decode(Value.self, payload) }) {
             case .success(let value): return value
             case .failure(let error): if !execution.value.run.namesCalls { throw error }
             }
-            if remaining > 0 { remaining -= min(remaining - 1, waited) }
         }
     }
 
+    /// What is left of the time of the wait that has just received this message. 0 stands for any time.
+    func rest(of milliseconds: UInt64, after message: HistoryEvent) -> UInt64 {
+        guard milliseconds > 0 else { return 0 }
+        // An earlier wait, which was cancelled, may have received the message.
+        let wait = execution.value.branches.caller.anchor.position.flatMap(execution.value.run.record)
+        let waited = UInt64(clamping: wait?.begunMilliseconds.map { message.timeMilliseconds &- $0 } ?? 0)
+        return milliseconds - min(milliseconds - 1, waited)
+    }
+
     /// Waits for a signal or an update. 0 stands for any time.
-    func message(_ kind: HistoryEventKind, _ name: String, durationMilliseconds: UInt64) async throws -> HistoryEvent {
-        try await awaited(Call(kind, name)) { run, epoch, claim in
+    func message(
+        _ kind: HistoryEventKind, _ name: String, durationMilliseconds: UInt64, validator: UpdateValidators.Check? = nil
+    ) async throws -> HistoryEvent {
+        var call = Call(kind, name)
+        if validator != nil { call.traits = .hasValidator }
+        return try await awaited(call, validator: validator) { run, epoch, claim in
             .signalWait(
                 .init(
                     run: run, epoch: epoch, position: claim.position, key: name,

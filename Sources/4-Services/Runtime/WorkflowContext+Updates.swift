@@ -30,10 +30,45 @@ extension WorkflowContext {
         try await answer(update, durationMilliseconds: max(1, duration.milliseconds), body)
     }
 
-    private func answer<Input, Output>(
-        _ update: UpdateDefinition<Input, Output>, durationMilliseconds: UInt64, _ body: (Input) async throws -> Output
+    /// As `answer(_:_:)`, for the next update that passes `validator`.
+    ///
+    /// ```swift
+    /// try await context.answer(Self.withdraw) { cents in
+    ///     balance -= cents
+    ///     return balance
+    /// } validator: { cents in
+    ///     guard cents <= balance else { throw AccountError.overdrawn }
+    /// }
+    /// ```
+    ///
+    /// - Parameter validator: throws to reject an update. Its caller gets the error, and the wait continues. An input of another type
+    ///   is rejected, too. The validator may read the run's state, and must change nothing: it runs any number of times.
+    @concurrent
+    public func answer<Input, Output>(
+        _ update: UpdateDefinition<Input, Output>, _ body: (Input) async throws -> Output,
+        validator: @escaping (Input) throws -> Void
+    ) async throws {
+        _ = try await answer(
+            update, durationMilliseconds: 0, check: UpdateValidators.check(update.name, by: validator), body)
+    }
+
+    /// As `answer(_:_:validator:)`, but waits for `duration` at most. False: no valid update has come.
+    @discardableResult
+    @concurrent
+    public func answer<Input, Output>(
+        _ update: UpdateDefinition<Input, Output>, within duration: Duration, _ body: (Input) async throws -> Output,
+        validator: @escaping (Input) throws -> Void
     ) async throws -> Bool {
-        let asked = try await message(.update, update.name, durationMilliseconds: durationMilliseconds)
+        try await answer(
+            update, durationMilliseconds: max(1, duration.milliseconds),
+            check: UpdateValidators.check(update.name, by: validator), body)
+    }
+
+    private func answer<Input, Output>(
+        _ update: UpdateDefinition<Input, Output>, durationMilliseconds: UInt64, check: UpdateValidators.Check? = nil,
+        _ body: (Input) async throws -> Output
+    ) async throws -> Bool {
+        let asked = try await validUpdate(update.name, durationMilliseconds: durationMilliseconds, check)
         guard let payload = asked.value else { return false }
         let answer: Result<Payload, any Error>
         do {
@@ -61,7 +96,7 @@ extension WorkflowContext {
 }
 
 extension RunExecution {
-    fileprivate func outcome(of answer: Result<Payload, any Error>) -> StepOutcome {
+    func outcome(of answer: Result<Payload, any Error>) -> StepOutcome {
         switch answer {
         case .success(let value) where value.data.count <= limits.payloadByteCountMax:
             StepOutcome(value: value, attempt: 1)

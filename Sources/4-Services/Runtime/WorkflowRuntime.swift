@@ -141,6 +141,7 @@ public final class WorkflowRuntime {
                 if executions[run] == nil { reconcile(run) }
             case .changed(let run):
                 executions[run]?.followPause()
+                executions[run]?.followAdmittedUpdates()
                 if executions[run] == nil { reconcile(run) }
             case .waiting(let run): executions[run]?.didBecomeIdle()
             }

@@ -111,7 +111,7 @@ extension Command {
         switch self {
         case .checkpoint: true
         case .variablePut(let put): !put.key.hasNUL && !put.requestID.hasNUL
-        case .start, .timerStart, .timerFire, .signalWait, .delegation, .end, .ownerChange, .stall,
+        case .start, .timerStart, .timerFire, .signalWait, .delegation, .updateVerdict, .end, .ownerChange, .stall,
             .variableCompareAndSwap, .variableDelete, .settings, .execution:
             false
         }

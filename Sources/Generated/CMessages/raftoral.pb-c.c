@@ -2803,6 +2803,12 @@ void   raftoral__next_run__free_unpacked
   assert(message->base.descriptor == &raftoral__next_run__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__workflow_checkpoint__search_attributes_entry__init
+                     (Raftoral__WorkflowCheckpoint__SearchAttributesEntry         *message)
+{
+  static const Raftoral__WorkflowCheckpoint__SearchAttributesEntry init_value = RAFTORAL__WORKFLOW_CHECKPOINT__SEARCH_ATTRIBUTES_ENTRY__INIT;
+  *message = init_value;
+}
 void   raftoral__workflow_checkpoint__init
                      (Raftoral__WorkflowCheckpoint         *message)
 {
@@ -3116,6 +3122,51 @@ void   raftoral__signal_wait__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &raftoral__signal_wait__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__update_verdict__init
+                     (Raftoral__UpdateVerdict         *message)
+{
+  static const Raftoral__UpdateVerdict init_value = RAFTORAL__UPDATE_VERDICT__INIT;
+  *message = init_value;
+}
+size_t raftoral__update_verdict__get_packed_size
+                     (const Raftoral__UpdateVerdict *message)
+{
+  assert(message->base.descriptor == &raftoral__update_verdict__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__update_verdict__pack
+                     (const Raftoral__UpdateVerdict *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__update_verdict__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__update_verdict__pack_to_buffer
+                     (const Raftoral__UpdateVerdict *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__update_verdict__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__UpdateVerdict *
+       raftoral__update_verdict__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__UpdateVerdict *)
+     protobuf_c_message_unpack (&raftoral__update_verdict__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__update_verdict__free_unpacked
+                     (Raftoral__UpdateVerdict *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__update_verdict__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__delegation__init
@@ -11482,7 +11533,7 @@ const ProtobufCMessageDescriptor raftoral__member_contact__descriptor =
   (ProtobufCMessageInit) raftoral__member_contact__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_command__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raftoral__workflow_command__field_descriptors[15] =
 {
   {
     "start",
@@ -11652,6 +11703,18 @@ static const ProtobufCFieldDescriptor raftoral__workflow_command__field_descript
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "update_verdict",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__WorkflowCommand, command_case),
+    offsetof(Raftoral__WorkflowCommand, update_verdict),
+    &raftoral__update_verdict__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_command__field_indices_by_name[] = {
   2,   /* field[2] = checkpoint */
@@ -11665,6 +11728,7 @@ static const unsigned raftoral__workflow_command__field_indices_by_name[] = {
   0,   /* field[0] = start */
   5,   /* field[5] = timer_fire */
   4,   /* field[4] = timer_start */
+  14,   /* field[14] = update_verdict */
   7,   /* field[7] = variable_compare_and_swap */
   8,   /* field[8] = variable_delete */
   6,   /* field[6] = variable_put */
@@ -11672,7 +11736,7 @@ static const unsigned raftoral__workflow_command__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__workflow_command__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_command__descriptor =
 {
@@ -11682,7 +11746,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_command__descriptor =
   "Raftoral__WorkflowCommand",
   "raftoral",
   sizeof(Raftoral__WorkflowCommand),
-  14,
+  15,
   raftoral__workflow_command__field_descriptors,
   raftoral__workflow_command__field_indices_by_name,
   1,  raftoral__workflow_command__number_ranges,
@@ -12170,7 +12234,58 @@ const ProtobufCMessageDescriptor raftoral__next_run__descriptor =
   (ProtobufCMessageInit) raftoral__next_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[15] =
+static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__search_attributes_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowCheckpoint__SearchAttributesEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowCheckpoint__SearchAttributesEntry, value),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__workflow_checkpoint__search_attributes_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raftoral__workflow_checkpoint__search_attributes_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__search_attributes_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.WorkflowCheckpoint.SearchAttributesEntry",
+  "SearchAttributesEntry",
+  "Raftoral__WorkflowCheckpoint__SearchAttributesEntry",
+  "raftoral",
+  sizeof(Raftoral__WorkflowCheckpoint__SearchAttributesEntry),
+  2,
+  raftoral__workflow_checkpoint__search_attributes_entry__field_descriptors,
+  raftoral__workflow_checkpoint__search_attributes_entry__field_indices_by_name,
+  1,  raftoral__workflow_checkpoint__search_attributes_entry__number_ranges,
+  (ProtobufCMessageInit) raftoral__workflow_checkpoint__search_attributes_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[16] =
 {
   {
     "workflow_id",
@@ -12352,6 +12467,18 @@ static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "search_attributes",
+    545,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__WorkflowCheckpoint, n_search_attributes),
+    offsetof(Raftoral__WorkflowCheckpoint, search_attributes),
+    &raftoral__workflow_checkpoint__search_attributes_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_checkpoint__field_indices_by_name[] = {
   14,   /* field[14] = announcement */
@@ -12366,6 +12493,7 @@ static const unsigned raftoral__workflow_checkpoint__field_indices_by_name[] = {
   6,   /* field[6] = kind */
   5,   /* field[5] = position */
   3,   /* field[3] = run_id */
+  15,   /* field[15] = search_attributes */
   12,   /* field[12] = undone_key */
   2,   /* field[2] = value */
   0,   /* field[0] = workflow_id */
@@ -12374,7 +12502,7 @@ static const ProtobufCIntRange raftoral__workflow_checkpoint__number_ranges[2 + 
 {
   { 1, 0 },
   { 540, 10 },
-  { 0, 15 }
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
 {
@@ -12384,7 +12512,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
   "Raftoral__WorkflowCheckpoint",
   "raftoral",
   sizeof(Raftoral__WorkflowCheckpoint),
-  15,
+  16,
   raftoral__workflow_checkpoint__field_descriptors,
   raftoral__workflow_checkpoint__field_indices_by_name,
   2,  raftoral__workflow_checkpoint__number_ranges,
@@ -12986,7 +13114,97 @@ const ProtobufCMessageDescriptor raftoral__signal_wait__descriptor =
   (ProtobufCMessageInit) raftoral__signal_wait__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[21] =
+static const ProtobufCFieldDescriptor raftoral__update_verdict__field_descriptors[5] =
+{
+  {
+    "run_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UpdateVerdict, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "epoch",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UpdateVerdict, epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "admitted_index",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UpdateVerdict, admitted_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failure",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UpdateVerdict, failure),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UpdateVerdict, value),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__update_verdict__field_indices_by_name[] = {
+  2,   /* field[2] = admitted_index */
+  1,   /* field[1] = epoch */
+  3,   /* field[3] = failure */
+  0,   /* field[0] = run_id */
+  4,   /* field[4] = value */
+};
+static const ProtobufCIntRange raftoral__update_verdict__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__update_verdict__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.UpdateVerdict",
+  "UpdateVerdict",
+  "Raftoral__UpdateVerdict",
+  "raftoral",
+  sizeof(Raftoral__UpdateVerdict),
+  5,
+  raftoral__update_verdict__field_descriptors,
+  raftoral__update_verdict__field_indices_by_name,
+  1,  raftoral__update_verdict__number_ranges,
+  (ProtobufCMessageInit) raftoral__update_verdict__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[22] =
 {
   {
     "run_id",
@@ -13240,6 +13458,18 @@ static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[21
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "options",
+    544,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Delegation, options),
+    &raftoral__run_options__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__delegation__field_indices_by_name[] = {
   10,   /* field[10] = attempt_count_max */
@@ -13254,6 +13484,7 @@ static const unsigned raftoral__delegation__field_indices_by_name[] = {
   17,   /* field[17] = is_signal */
   3,   /* field[3] = key */
   19,   /* field[19] = on_max_attempts */
+  21,   /* field[21] = options */
   16,   /* field[16] = parent_end */
   2,   /* field[2] = position */
   0,   /* field[0] = run_id */
@@ -13270,7 +13501,7 @@ static const ProtobufCIntRange raftoral__delegation__number_ranges[4 + 1] =
   { 420, 18 },
   { 540, 19 },
   { 543, 20 },
-  { 0, 21 }
+  { 0, 22 }
 };
 const ProtobufCMessageDescriptor raftoral__delegation__descriptor =
 {
@@ -13280,7 +13511,7 @@ const ProtobufCMessageDescriptor raftoral__delegation__descriptor =
   "Raftoral__Delegation",
   "raftoral",
   sizeof(Raftoral__Delegation),
-  21,
+  22,
   raftoral__delegation__field_descriptors,
   raftoral__delegation__field_indices_by_name,
   4,  raftoral__delegation__number_ranges,

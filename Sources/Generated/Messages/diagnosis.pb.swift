@@ -351,7 +351,7 @@ public struct GetOverviewResponse: WireMessage {
     public var stuckQuery: String
     /// Compute ages by this time.
     public var nowMilliseconds: Int64
-    /// Not 0: there is no leader, and the counts are those of this time.
+    /// Not 0: the counts may be out of date, and are those of this time; 1: of an unknown time.
     public var stateMilliseconds: Int64
     /// The leader is new, and does not know yet which queues have no worker.
     public var learnsAboutWorkers: Bool

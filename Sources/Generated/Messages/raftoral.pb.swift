@@ -2737,6 +2737,8 @@ public indirect enum Command: WireMessage {
     /// From protocol level 5 on, like the next one.
     case signalWait(Command.SignalWait)
     case delegation(Command.Delegation)
+    /// From protocol level 10 on.
+    case updateVerdict(Command.UpdateVerdict)
 }
 
 extension Command: ProtobufMessage {
@@ -2768,6 +2770,7 @@ extension Command: ProtobufMessage {
         case 12: self = .execution(try FieldReader.present(raw.pointee.execution, "raftoral.WorkflowCommand.execution"))
         case 13: self = .signalWait(try FieldReader.present(raw.pointee.signal_wait, "raftoral.WorkflowCommand.signal_wait"))
         case 14: self = .delegation(try FieldReader.present(raw.pointee.delegation, "raftoral.WorkflowCommand.delegation"))
+        case 15: self = .updateVerdict(try FieldReader.present(raw.pointee.update_verdict, "raftoral.WorkflowCommand.update_verdict"))
         default: throw FieldReader.noKnownAlternative("raftoral.WorkflowCommand")
         }
     }
@@ -2775,6 +2778,7 @@ extension Command: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .updateVerdict(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) }
         case .delegation(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) }
         case .signalWait(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) }
         case .execution(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) }
@@ -3035,8 +3039,10 @@ extension Command {
         public var call: Optional<CallMarks>
         /// Not 0: this is no outcome. It announces that `attempt` is about to begin, or with attempt 0 that it has not. The highest one counts.
         public var announcement: UInt32
+        /// JSON: a side effect sets these, and null removes one. From protocol level 10 on.
+        public var searchAttributes: [String: Payload]
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0, exhaustion: StepExhaustion? = nil, isFinal: Bool = false, undoneKey: String = "", call: CallMarks? = nil, announcement: UInt32 = 0) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0, exhaustion: StepExhaustion? = nil, isFinal: Bool = false, undoneKey: String = "", call: CallMarks? = nil, announcement: UInt32 = 0, searchAttributes: [String: Payload] = [:]) {
             self.run = run
             self.epoch = epoch
             self.position = position
@@ -3051,6 +3057,7 @@ extension Command {
             self.undoneKey = undoneKey
             self.call = call
             self.announcement = announcement
+            self.searchAttributes = searchAttributes
         }
     }
 }
@@ -3074,11 +3081,13 @@ extension Command.Checkpoint: ProtobufMapped {
             isFinal: raw.pointee.is_final != 0,
             undoneKey: try FieldReader.text(raw.pointee.undone_key, "raftoral.WorkflowCheckpoint.undone_key"),
             call: try FieldReader.message(raw.pointee.call),
-            announcement: raw.pointee.announcement)
+            announcement: raw.pointee.announcement,
+            searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.WorkflowCheckpoint.search_attributes"), try FieldReader.messageOrBlank(entry.pointee.value)) })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.searchAttributes.isEmpty { for (key, element) in FieldWriter.descending(self.searchAttributes) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if !key.isEmpty { writer.text(1, key) }; writer.header(545, since: entry) } }
         if self.announcement != 0 { writer.varint(544, UInt64(truncatingIfNeeded: self.announcement)) }
         if let value = self.call { do { let mark = writer.count; value.write(to: &writer); writer.header(543, since: mark) } }
         if !self.undoneKey.isEmpty { writer.text(542, self.undoneKey) }
@@ -3383,6 +3392,51 @@ extension Command.SignalWait: ProtobufMapped {
 }
 
 extension Command {
+    /// What a validator of a Swift workflow says of an update that is not in the history yet.
+    public struct UpdateVerdict: Equatable, Sendable {
+        public var run: RunID
+        public var epoch: Epoch
+        /// Names the update, whose id may come again after a rejection.
+        public var admittedIndex: LogIndex
+        /// Empty: the update enters the history.
+        public var failure: String
+        /// Beside a failure: the error itself, where its type is known.
+        public var value: Optional<Payload>
+
+        public init(run: RunID, epoch: Epoch = 0, admittedIndex: LogIndex = 0, failure: String = "", value: Payload? = nil) {
+            self.run = run
+            self.epoch = epoch
+            self.admittedIndex = admittedIndex
+            self.failure = failure
+            self.value = value
+        }
+    }
+}
+
+extension Command.UpdateVerdict: ProtobufMapped {
+    public typealias Raw = Raftoral__UpdateVerdict
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__update_verdict__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            run: try FieldReader.run(raw.pointee.run_id, "raftoral.UpdateVerdict.run_id"),
+            epoch: try FieldReader.identifier(raw.pointee.epoch, "raftoral.UpdateVerdict.epoch"),
+            admittedIndex: try FieldReader.identifier(raw.pointee.admitted_index, "raftoral.UpdateVerdict.admitted_index"),
+            failure: try FieldReader.text(raw.pointee.failure, "raftoral.UpdateVerdict.failure"),
+            value: try FieldReader.message(raw.pointee.value))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.value { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.failure.isEmpty { writer.text(4, self.failure) }
+        if self.admittedIndex.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.admittedIndex.rawValue)) }
+        if self.epoch.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
+        writer.run(1, self.run)
+    }
+}
+
+extension Command {
     /// The function has others do something, and waits for its end: an activity of an SDK worker, a workflow that is its child, or the
     /// delivery of a signal.
     public struct Delegation: Equatable, Sendable {
@@ -3420,8 +3474,10 @@ extension Command {
         public var onMaxAttempts: String
         /// Likewise.
         public var call: Optional<CallMarks>
+        /// Of a child. Likewise.
+        public var options: Optional<RunOptions>
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", workflowID: String = "", type: String = "", version: UInt32 = 0, taskQueue: String = "", input: Payload? = nil, attemptMilliseconds: UInt64 = 0, attemptCountMax: UInt32 = 0, initialBackoffMilliseconds: UInt64 = 0, backoffFactor: Double = 0, backoffMillisecondsMax: UInt64 = 0, totalMilliseconds: UInt64 = 0, heartbeatMilliseconds: UInt64 = 0, parentEnd: ParentEnd = .unspecified, isSignal: Bool = false, withdraws: Bool = false, onMaxAttempts: String = "", call: CallMarks? = nil) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", workflowID: String = "", type: String = "", version: UInt32 = 0, taskQueue: String = "", input: Payload? = nil, attemptMilliseconds: UInt64 = 0, attemptCountMax: UInt32 = 0, initialBackoffMilliseconds: UInt64 = 0, backoffFactor: Double = 0, backoffMillisecondsMax: UInt64 = 0, totalMilliseconds: UInt64 = 0, heartbeatMilliseconds: UInt64 = 0, parentEnd: ParentEnd = .unspecified, isSignal: Bool = false, withdraws: Bool = false, onMaxAttempts: String = "", call: CallMarks? = nil, options: RunOptions? = nil) {
             self.run = run
             self.epoch = epoch
             self.position = position
@@ -3443,6 +3499,7 @@ extension Command {
             self.withdraws = withdraws
             self.onMaxAttempts = onMaxAttempts
             self.call = call
+            self.options = options
         }
     }
 }
@@ -3473,11 +3530,13 @@ extension Command.Delegation: ProtobufMapped {
             isSignal: raw.pointee.is_signal != 0,
             withdraws: raw.pointee.withdraws != 0,
             onMaxAttempts: try FieldReader.text(raw.pointee.on_max_attempts, "raftoral.Delegation.on_max_attempts"),
-            call: try FieldReader.message(raw.pointee.call))
+            call: try FieldReader.message(raw.pointee.call),
+            options: try FieldReader.message(raw.pointee.options))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.options { do { let mark = writer.count; value.write(to: &writer); writer.header(544, since: mark) } }
         if let value = self.call { do { let mark = writer.count; value.write(to: &writer); writer.header(543, since: mark) } }
         if !self.onMaxAttempts.isEmpty { writer.text(540, self.onMaxAttempts) }
         if self.withdraws { writer.varint(420, self.withdraws ? 1 : 0) }

@@ -95,7 +95,7 @@ public struct PausedStep: WireMessage {
     public var pausedMilliseconds: Int64
     /// Since the step began, across all its pauses.
     public var attemptCount: Int32
-    /// The type of the last failure, or timeout.
+    /// The type of the last failure, `timeout`, or `heartbeat timeout`.
     public var cause: String
     public var failureMessage: String
     /// The last attempt has timed out or was aborted, so it may have acted, or still act.

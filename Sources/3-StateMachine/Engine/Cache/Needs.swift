@@ -54,6 +54,7 @@ enum Target {
         case .checkpoint(let checkpoint): self = .own(checkpoint.run.index)
         case .timerStart(let timer): self = .own(timer.run.index)
         case .timerFire(let timer): self = .own(timer.run.index)
+        case .updateVerdict(let verdict): self = .own(verdict.run.index)
         case .signalWait(let wait): self = .own(wait.run.index)
         case .delegation(let delegation): self = .own(delegation.run.index)
         case .end(let end): self = .own(end.run.index)
@@ -124,7 +125,8 @@ extension ExecutionMachine {
         case .end: run.outbox.receiversOfEnd
         case .delegation(let child) where !child.workflowID.isEmpty:
             [.newest(run.state.namespace, UTF8Key(child.workflowID))]
-        case .start, .checkpoint, .timerStart, .timerFire, .signalWait, .delegation, .ownerChange, .stall, .variablePut,
+        case .start, .checkpoint, .timerStart, .timerFire, .signalWait, .delegation, .updateVerdict, .ownerChange,
+            .stall, .variablePut,
             .variableCompareAndSwap, .variableDelete, .settings, .execution:
             []
         }

@@ -44,6 +44,7 @@ package struct SwiftPart: RunPart {
     func notifyOwner() {
         guard let function = run.function else { return }
         function.isPaused = run.isPaused
+        function.admittedUpdates = run.updates.awaitingValidators
         run.swiftMemory.effects.append(.changed(run.id))
     }
 

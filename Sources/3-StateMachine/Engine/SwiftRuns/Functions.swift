@@ -66,6 +66,9 @@ struct SwiftCommands {
         case .delegation(let delegation):
             let (run, function) = try owned(delegation.run, delegation.epoch)
             return try begin(delegation, of: run, function, &change)
+        case .updateVerdict(let verdict):
+            let (run, _) = try owned(verdict.run, verdict.epoch)
+            return engine.update(run, &change) { run, change in run.updates.take(verdict, &change) }
         case .end(let end):
             let (run, function) = try owned(end.run, end.epoch)
             try change.limits.check(end, of: function)

@@ -1,18 +1,54 @@
 import RaftoralBase
+import RaftoralMessages
 import RaftoralModel
 import RaftoralTemporalMessages
 
-// Updates of functions inside nodes. A function has no validators: it gets every update, and its answer may be a refusal.
+// Updates of Swift runs. While the code waits with a validator, an update stays outside the history until the owner's verdict. Any
+// other one is accepted at once, and its answer may be a refusal. A reset passes a waiting update to its run, a split keeps it, and
+// after continue-as-new its caller sends it again.
 extension UpdatePart {
-    func accept(
-        _ request: Temporal.Request, _ updateID: String, _ change: inout Change
-    ) throws(ExecutionRejection) {
+    /// Precondition: the request is that of the last update.
+    func admitToSwiftRun(_ request: Temporal.Request, _ change: inout Change) throws(ExecutionRejection) {
         let encoded = request.encoded()
-        guard run.history.byteCount + encoded.count <= change.limits.historyByteCountPerRunMax else {
+        if let problem = lackOfSpace(for: encoded, change) {
             run.state.updates.removeLast()
-            throw .invalid("the workflow's history has \(run.history.byteCount) bytes, and no space for the update")
+            throw .invalid(problem)
         }
-        let index = all.count - 1
+        guard run.function?.hasValidator(forUpdate: FunctionUpdate(encoded).name) == true else {
+            return accept(encoded, at: all.count - 1, &change)
+        }
+        run.state.function?.parkedEventCount = 0
+        run.swift.notifyOwner()
+    }
+
+    var awaitingValidators: [AdmittedUpdate] {
+        all.compactMap { update in
+            guard let request = update.request else { return nil }
+            let asked = FunctionUpdate(request.encoded())
+            return AdmittedUpdate(index: update.admittedIndex, name: asked.name, value: asked.value)
+        }
+    }
+
+    func take(_ verdict: Command.UpdateVerdict, _ change: inout Change) -> CommandResult {
+        guard let index = all.lastIndex(where: { $0.admittedIndex == verdict.admittedIndex }),
+            let encoded = all[index].request?.encoded()
+        else { return .alreadyRecorded }
+        if let failure = verdict.failure.isEmpty ? lackOfSpace(for: encoded, change) : verdict.failure {
+            reject(index, FunctionFailure(message: failure, error: verdict.value).encoded(), &change)
+        } else {
+            accept(encoded, at: index, &change)
+        }
+        run.swift.notifyOwner()
+        return .recorded
+    }
+
+    private func lackOfSpace(for request: [UInt8], _ change: borrowing Change) -> String? {
+        guard run.history.byteCount + request.count > change.limits.historyByteCountPerRunMax else { return nil }
+        return "the workflow's history has \(run.history.byteCount) bytes, and no space for the update"
+    }
+
+    private func accept(_ encoded: [UInt8], at index: Int, _ change: inout Change) {
+        let updateID = all[index].updateID
         registerCallbacks(ofUpdateAt: index, change)
         run.state.updates[index].request = nil
         run.state.updates[index].acceptedEventID = run.history.nextEventID
@@ -42,7 +78,7 @@ extension UpdatePart {
     /// The callers of unread updates send them to the next run. It inherits the ids of the others like those of signals, so that a
     /// repeated call finds its way back here.
     func release(updates unread: Set<UTF8Key>, _ change: borrowing Change) {
-        for index in all.indices {
+        for index in all.indices where all[index].phase != .admitted {
             let updateID = all[index].updateID
             if unread.contains(UTF8Key(updateID)) {
                 run.state.updates[index].acceptedEventID = 0

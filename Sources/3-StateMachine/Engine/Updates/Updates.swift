@@ -40,7 +40,7 @@ package struct UpdatePart: RunPart {
         run.state.updates.append(WorkflowUpdate(request, admittedIndex: change.index))
         expectRepetition(at: all.count - 1, change)
         if run.isSwiftWorkflow || !change.rules.discardsTasksSafely { run.endBackoff(change) }
-        if run.isSwiftWorkflow { return try accept(request, updateID, &change) }
+        if run.isSwiftWorkflow { return try admitToSwiftRun(request, &change) }
         // A first task that is due has to stay, whatever becomes of the update.
         run.workflowTask.schedule(&change, isSpeculative: run.workflowTask.previousStartedEventID > 0)
     }
@@ -55,7 +55,7 @@ package struct UpdatePart: RunPart {
         // Updates that a Swift workflow does not ask for must not keep out the one that it waits for.
         guard
             all.count(where: { $0.completedEventID == 0 }) < run.limits.openUpdateCount
-                || run.function?.waits(forUpdate: FunctionUpdate(request.encoded()).name) == true
+                || run.function?.waits(forUpdate: FunctionUpdate(request.encoded()).name) == true && !areWaiting
         else {
             throw .exhausted(
                 "limit on number of concurrent in-flight updates has been reached (\(run.limits.openUpdateCount))")
@@ -224,7 +224,7 @@ package struct UpdatePart: RunPart {
         }
     }
 
-    private func reject(_ index: Int, _ failure: [UInt8], _ change: inout Change) {
+    func reject(_ index: Int, _ failure: [UInt8], _ change: inout Change) {
         let update = run.state.updates.remove(at: index)
         // The update has callbacks if it was accepted before a reset.
         run.callbacks.trigger(of: update, change)
@@ -280,6 +280,7 @@ package struct UpdatePart: RunPart {
 
     func inherit(_ updates: [WorkflowUpdate], _ rules: Rules) {
         for update in updates where !knows(update.updateID, rules) { run.state.updates.append(update) }
+        if !updates.isEmpty { run.swift.notifyOwner() }
     }
 
     /// Admits an update from after the reset point again.

@@ -48,7 +48,13 @@ extension WorkflowService {
             guard case .updating(let taker) = result else { return call.fail(CommandError.unreadable) }
             runs.find(.index(taker), in: namespace, for: call) { run in
                 guard !answer(update, of: run, call) else { return }
-                runs.wait(for: run, followsChanges: true, call) { run, _ in answer(update, of: run, call) }
+                runs.wait(for: run, followsChanges: true, call) { run, rejection in
+                    guard let rejection, rejection.updateID.isExactly(update.meta?.updateID ?? ""),
+                        let failure = rejection.failure
+                    else { return answer(update, of: run, call) }
+                    call.respond(UpdateOutcome(Temporal.Outcome(value: .failure(failure)).encoded()).response)
+                    return true
+                }
             }
         }
     }
@@ -63,6 +69,11 @@ extension WorkflowService {
         }
         switch run.updates.stage(ofUpdate: updateID, rules) {
         case .admitted, .accepted: return false
+        case .unseen where run.state.status == .terminated:
+            UpdateCalls(workflows: workflows, namespace: namespace).findReset(ending: run, having: updateID, for: call)
+            {
+                send(update, to: $0 ?? run, call)
+            }
         case .unseen, .unknown: send(update, to: run, call)
         case .completed(let outcome): call.respond(UpdateOutcome(outcome).response)
         }

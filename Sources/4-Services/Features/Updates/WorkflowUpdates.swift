@@ -179,7 +179,7 @@ struct UpdateCalls: NamespaceService {
 
     /// A reset takes the unfinished updates along, also those that name the run which it ends.
     /// Its run begins in the entry that ends the other, and need not be the newest one when this node hears of that.
-    private func findReset(
+    func findReset(
         ending run: Execution, having updateID: String, for call: any ServiceCall,
         _ body: @escaping (Execution?) -> Void
     ) {

@@ -46,15 +46,19 @@ extension WorkflowContext {
     }
 
     /// Has the cluster bring something, and waits for it. The run can give its place to others meanwhile.
-    func awaited(_ call: Call, by command: (RunID, Epoch, Claim) -> Command) async throws -> HistoryEvent {
+    func awaited(_ call: Call, validator: UpdateValidators.Check? = nil, by command: (RunID, Epoch, Claim) -> Command)
+        async throws -> HistoryEvent
+    {
         let execution: RunExecution
         do { execution = try enter(call) } catch { try await refuse(with: error) }
         let branch = execution.branches.caller
         let claim = try execution.begin(call, in: branch)
         let position = claim.position
         execution.openWaits.insert(position)
+        execution.validators.byPosition[position] = validator
         defer {
             execution.openWaits.remove(position)
+            execution.validators.byPosition[position] = nil
             execution.endCall(at: position, in: branch)
         }
         if !execution.isRecorded(position), !execution.isBeforeCancellation {

@@ -331,7 +331,7 @@ struct  Raftoral__GetOverviewResponse
    */
   int64_t now_milliseconds;
   /*
-   * not 0: there is no leader, and the counts are those of this time
+   * not 0: the counts may be out of date, and are those of this time; 1: of an unknown time
    */
   int64_t state_milliseconds;
   /*

@@ -79,12 +79,14 @@ typedef struct Raftoral__WorkflowStart Raftoral__WorkflowStart;
 typedef struct Raftoral__WorkflowEnd Raftoral__WorkflowEnd;
 typedef struct Raftoral__NextRun Raftoral__NextRun;
 typedef struct Raftoral__WorkflowCheckpoint Raftoral__WorkflowCheckpoint;
+typedef struct Raftoral__WorkflowCheckpoint__SearchAttributesEntry Raftoral__WorkflowCheckpoint__SearchAttributesEntry;
 typedef struct Raftoral__CallMarks Raftoral__CallMarks;
 typedef struct Raftoral__StepExhaustion Raftoral__StepExhaustion;
 typedef struct Raftoral__OwnerChange Raftoral__OwnerChange;
 typedef struct Raftoral__TimerStart Raftoral__TimerStart;
 typedef struct Raftoral__TimerFire Raftoral__TimerFire;
 typedef struct Raftoral__SignalWait Raftoral__SignalWait;
+typedef struct Raftoral__UpdateVerdict Raftoral__UpdateVerdict;
 typedef struct Raftoral__Delegation Raftoral__Delegation;
 typedef struct Raftoral__RunStall Raftoral__RunStall;
 typedef struct Raftoral__GroupSettings Raftoral__GroupSettings;
@@ -1538,7 +1540,8 @@ typedef enum {
   RAFTORAL__WORKFLOW_COMMAND__COMMAND_SETTINGS = 11,
   RAFTORAL__WORKFLOW_COMMAND__COMMAND_EXECUTION = 12,
   RAFTORAL__WORKFLOW_COMMAND__COMMAND_SIGNAL_WAIT = 13,
-  RAFTORAL__WORKFLOW_COMMAND__COMMAND_DELEGATION = 14
+  RAFTORAL__WORKFLOW_COMMAND__COMMAND_DELEGATION = 14,
+  RAFTORAL__WORKFLOW_COMMAND__COMMAND_UPDATE_VERDICT = 15
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__WORKFLOW_COMMAND__COMMAND__CASE)
 } Raftoral__WorkflowCommand__CommandCase;
 
@@ -1573,6 +1576,10 @@ struct  Raftoral__WorkflowCommand
      */
     Raftoral__SignalWait *signal_wait;
     Raftoral__Delegation *delegation;
+    /*
+     * from protocol level 10 on
+     */
+    Raftoral__UpdateVerdict *update_verdict;
   };
 };
 #define RAFTORAL__WORKFLOW_COMMAND__INIT \
@@ -1698,6 +1705,17 @@ struct  Raftoral__NextRun
     , (char *)protobuf_c_empty_string, 0, NULL, 0,NULL }
 
 
+struct  Raftoral__WorkflowCheckpoint__SearchAttributesEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  Raftoral__Payload *value;
+};
+#define RAFTORAL__WORKFLOW_CHECKPOINT__SEARCH_ATTRIBUTES_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_checkpoint__search_attributes_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
+
+
 struct  Raftoral__WorkflowCheckpoint
 {
   ProtobufCMessage base;
@@ -1743,10 +1761,15 @@ struct  Raftoral__WorkflowCheckpoint
    * Not 0: this is no outcome. It announces that `attempt` is about to begin, or with attempt 0 that it has not. The highest one counts.
    */
   uint32_t announcement;
+  /*
+   * JSON: a side effect sets these, and null removes one. From protocol level 10 on
+   */
+  size_t n_search_attributes;
+  Raftoral__WorkflowCheckpoint__SearchAttributesEntry **search_attributes;
 };
 #define RAFTORAL__WORKFLOW_CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_checkpoint__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, NULL, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, NULL, 0, 0,NULL }
 
 
 /*
@@ -1892,6 +1915,32 @@ struct  Raftoral__SignalWait
 
 
 /*
+ * What a validator of a Swift workflow says of an update that is not in the history yet.
+ */
+struct  Raftoral__UpdateVerdict
+{
+  ProtobufCMessage base;
+  char *run_id;
+  uint64_t epoch;
+  /*
+   * names the update, whose id may come again after a rejection
+   */
+  uint64_t admitted_index;
+  /*
+   * empty: the update enters the history
+   */
+  char *failure;
+  /*
+   * beside a failure: the error itself, where its type is known
+   */
+  Raftoral__Payload *value;
+};
+#define RAFTORAL__UPDATE_VERDICT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__update_verdict__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, NULL }
+
+
+/*
  * The function has others do something, and waits for its end: an activity of an SDK worker, a workflow that is its child, or the
  * delivery of a signal.
  */
@@ -1958,10 +2007,14 @@ struct  Raftoral__Delegation
    * likewise
    */
   Raftoral__CallMarks *call;
+  /*
+   * of a child. Likewise
+   */
+  Raftoral__RunOptions *options;
 };
 #define RAFTORAL__DELEGATION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__delegation__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, RAFTORAL__PARENT_END__PARENT_END_UNSPECIFIED, 0, 0, (char *)protobuf_c_empty_string, NULL }
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, RAFTORAL__PARENT_END__PARENT_END_UNSPECIFIED, 0, 0, (char *)protobuf_c_empty_string, NULL, NULL }
 
 
 /*
@@ -5122,6 +5175,9 @@ Raftoral__NextRun *
 void   raftoral__next_run__free_unpacked
                      (Raftoral__NextRun *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__WorkflowCheckpoint__SearchAttributesEntry methods */
+void   raftoral__workflow_checkpoint__search_attributes_entry__init
+                     (Raftoral__WorkflowCheckpoint__SearchAttributesEntry         *message);
 /* Raftoral__WorkflowCheckpoint methods */
 void   raftoral__workflow_checkpoint__init
                      (Raftoral__WorkflowCheckpoint         *message);
@@ -5254,6 +5310,25 @@ Raftoral__SignalWait *
                       const uint8_t       *data);
 void   raftoral__signal_wait__free_unpacked
                      (Raftoral__SignalWait *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__UpdateVerdict methods */
+void   raftoral__update_verdict__init
+                     (Raftoral__UpdateVerdict         *message);
+size_t raftoral__update_verdict__get_packed_size
+                     (const Raftoral__UpdateVerdict   *message);
+size_t raftoral__update_verdict__pack
+                     (const Raftoral__UpdateVerdict   *message,
+                      uint8_t             *out);
+size_t raftoral__update_verdict__pack_to_buffer
+                     (const Raftoral__UpdateVerdict   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__UpdateVerdict *
+       raftoral__update_verdict__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__update_verdict__free_unpacked
+                     (Raftoral__UpdateVerdict *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Delegation methods */
 void   raftoral__delegation__init
@@ -7212,6 +7287,9 @@ typedef void (*Raftoral__WorkflowEnd_Closure)
 typedef void (*Raftoral__NextRun_Closure)
                  (const Raftoral__NextRun *message,
                   void *closure_data);
+typedef void (*Raftoral__WorkflowCheckpoint__SearchAttributesEntry_Closure)
+                 (const Raftoral__WorkflowCheckpoint__SearchAttributesEntry *message,
+                  void *closure_data);
 typedef void (*Raftoral__WorkflowCheckpoint_Closure)
                  (const Raftoral__WorkflowCheckpoint *message,
                   void *closure_data);
@@ -7232,6 +7310,9 @@ typedef void (*Raftoral__TimerFire_Closure)
                   void *closure_data);
 typedef void (*Raftoral__SignalWait_Closure)
                  (const Raftoral__SignalWait *message,
+                  void *closure_data);
+typedef void (*Raftoral__UpdateVerdict_Closure)
+                 (const Raftoral__UpdateVerdict *message,
                   void *closure_data);
 typedef void (*Raftoral__Delegation_Closure)
                  (const Raftoral__Delegation *message,
@@ -8204,12 +8285,14 @@ extern const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_end__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__next_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__search_attributes_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__call_marks__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__step_exhaustion__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__owner_change__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__timer_start__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__timer_fire__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__signal_wait__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__update_verdict__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__delegation__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__run_stall__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__group_settings__descriptor;

@@ -82,7 +82,7 @@ struct  Raftoral__PausedStep
    */
   int32_t attempt_count;
   /*
-   * the type of the last failure, or timeout
+   * the type of the last failure, `timeout`, or `heartbeat timeout`
    */
   char *cause;
   char *failure_message;

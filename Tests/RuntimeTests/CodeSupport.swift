@@ -54,10 +54,10 @@ extension TestCluster {
     }
 
     /// Drops this event of the workflow "w" and all later ones. Returns the new run.
-    func reset(before eventID: Int64) throws -> RunID {
+    func reset(before eventID: Int64, _ repair: Repair? = nil) throws -> RunID {
         let request = Temporal.ResetWorkflowExecutionRequest(
             workflowExecution: .init(workflowID: "w"), workflowTaskFinishEventID: eventID, requestID: "reset")
-        let result = execute(.reset(.init(runID: "reset", request: request)))
+        let result = execute(.reset(.init(runID: "reset", request: request, repair: repair)))
         guard case .started(let index, _, _, _) = result else { throw TestFailure("\(result)") }
         return RunID(group: 1, index: index)
     }

@@ -74,7 +74,7 @@ final class TestCluster {
             propose(command, from: id, completion)
         }
         runtime.onMessage = { [unowned node] in node.messages.append("\($0): \($1)") }
-        runtime.pausesSteps = { [unowned node] in node.machine.rules.pausesSteps }
+        runtime.hasLevel10 = { [unowned node] in node.machine.rules.pausesSteps }
         runtime.onTrouble = { [unowned node] in node.troubles[$1] = $2 }
         node.runtime = runtime
     }

@@ -29,8 +29,13 @@ private struct Vault: Workflow {
         let step = try await context.step("read") { input + " step" }
         try await context.publish(Self.content, step)
         try await context.report(step)
-        try await context.answer(Self.echo) { $0 + " answer" }
-        try await context.startChild(Listener.self, step, id: "child")
+        try await context.answer(Self.echo) {
+            $0 + " answer"
+        } validator: {
+            if $0 != "secret" { throw Failure.refused($0) }
+        }
+        try await context.startChild(Listener.self, step, id: "child", options: .init(memo: ["note": step]))
+        try await context.upsertSearchAttributes(["Stage": "open"])
         try await context.send(Listener.word, " sent", to: "child")
         try await context.continueAsNew(try await context.next(Listener.word))
     }
@@ -42,6 +47,8 @@ final class CodecTests: XCTestCase {
             let client = try RaftoralClient(peers: [node.address], codec: Scrambler())
             let run = try await client.namespace("default")
                 .start(Vault.self, "secret", options: .init(memo: ["note": "secret memo"]))
+            try await time.advance(by: .seconds(1))
+            await expectFailure("refused") { try await run.update(Vault.echo, "wrong secret") }
             expect(try await run.update(Vault.echo, "secret"), is: "secret answer")
             expect(try await run.query(Vault.content), is: "secret step")
             expect(try await run.progress.first { _ in true }, is: "secret step")

@@ -45,6 +45,7 @@ extension RunExecution {
                 return .checkpoint(checkpoint)
             case .delegation(var delegation):
                 delegation.input = try delegation.input.map(codec.stored)
+                if let memo = delegation.options?.memo { delegation.options?.memo = try memo.mapValues(codec.stored) }
                 return .delegation(delegation)
             case .updateVerdict(var verdict):
                 verdict.value = try verdict.value.map(codec.stored)

@@ -19,8 +19,8 @@ extension RunExecution {
     }
 
     func propose(encoded command: Command, at position: UInt32) {
-        if let step = command.stepThatChoosesPause, !runtime.pausesSteps() {
-            return hold(command, of: step, at: position)
+        if let feature = command.featureOfLevel10, !runtime.hasLevel10() {
+            return hold(command, for: feature, at: position)
         }
         propose(command) { execution, result in
             if execution.isRecorded(position) {
@@ -55,10 +55,10 @@ extension RunExecution {
         }
     }
 
-    /// An older engine would drop the choice, and fail the step.
-    private func hold(_ command: Command, of step: String, at position: UInt32) {
+    /// An older engine would ignore that part of the command.
+    private func hold(_ command: Command, for feature: String, at position: UInt32) {
         let reason =
-            "step \"\(step)\" chooses to pause, which needs protocol level \(Version.applicationsLevel): upgrade all nodes"
+            "\(feature), which needs protocol level \(Version.applicationsLevel): upgrade all nodes"
         runtime.log(id, reason)
         report(RunTrouble(message: reason), at: position)
         proposeAfterUpgrade(command, at: position)
@@ -67,7 +67,7 @@ extension RunExecution {
     private func proposeAfterUpgrade(_ command: Command, at position: UInt32) {
         retry(after: .seconds(1)) { execution in
             if execution.isRecorded(position) { return }
-            guard execution.runtime.pausesSteps() else { return execution.proposeAfterUpgrade(command, at: position) }
+            guard execution.runtime.hasLevel10() else { return execution.proposeAfterUpgrade(command, at: position) }
             execution.report(nil, at: position)
             execution.propose(encoded: command, at: position)
         }
@@ -119,11 +119,17 @@ extension RunExecution {
 }
 
 extension Command {
-    fileprivate var stepThatChoosesPause: String? {
+    fileprivate var featureOfLevel10: String? {
         let pause = OnMaxAttempts.pause.rawValue
-        if case .checkpoint(let step) = self, step.exhaustion?.onMaxAttempts == pause { return step.key }
-        if case .delegation(let step) = self, step.onMaxAttempts == pause, step.attemptCountMax > 0 { return step.key }
-        return nil
+        return switch self {
+        case .checkpoint(let step) where step.exhaustion?.onMaxAttempts == pause:
+            "step \"\(step.key)\" chooses to pause"
+        case .checkpoint(let upsert) where !upsert.searchAttributes.isEmpty: "the run sets search attributes"
+        case .delegation(let step) where step.onMaxAttempts == pause && step.attemptCountMax > 0:
+            "step \"\(step.key)\" chooses to pause"
+        case .delegation(let child) where child.options != nil: "child \"\(child.key)\" has options"
+        default: nil
+        }
     }
 
     /// The place in the run's history that the command would fill.

@@ -11,6 +11,7 @@ struct StepOutcome {
     var exhaustion: StepExhaustion?
     var isFinal = false
     var wasCancelled = false
+    var searchAttributes: [String: Payload] = [:]
 }
 
 // How a step gets its record, and its pause when its attempts are used up. The engine decides whether the step pauses, because the
@@ -41,7 +42,7 @@ extension RunExecution {
                 value: outcome.value, failure: outcome.failure, attempt: outcome.attempt,
                 begunCount: outcome.failure.isEmpty ? 0 : calls.nextPosition, exhaustion: outcome.exhaustion,
                 isFinal: outcome.isFinal, undoneKey: undoneKey,
-                call: marks)
+                call: marks, searchAttributes: outcome.searchAttributes)
             propose(.checkpoint(checkpoint), at: position)
         }
         var last = run.pauses[position].map { StepOutcome(failure: $0.failure, attempt: $0.attemptCount) }

@@ -2,16 +2,7 @@ import RaftoralBase
 import RaftoralMessages
 import RaftoralModel
 
-/// What becomes of a child that still runs when the run of its parent ends, or continues as new.
-public enum ParentEndPolicy: Sendable {
-    /// The child continues.
-    case abandon
-    /// The child is asked to end, and may undo what it has done.
-    case cancel
-    case terminate
-}
-
-// What a run has to do with others: signals, activities and children.
+// What a run has to do with others: signals and activities.
 extension WorkflowContext {
     // MARK: - Signals
 
@@ -127,96 +118,9 @@ extension WorkflowContext {
         return try await result(of: record, nil)
     }
 
-    // MARK: - Children
-
-    /// Starts a workflow as a child of this one, and waits for its result. It ends with its parent. Errors of its type `Failure` are
-    /// thrown as they are, others as `StepFailed`.
-    ///
-    /// - Parameter id: the child's workflow id. One run of an id at a time.
-    @concurrent
-    public func child<C: Workflow>(_ workflow: C.Type, _ input: C.Input, id: String) async throws -> C.Output {
-        try await child(
-            C.workflowType, version: C.version, on: Self.swiftQueue,
-            try stored(input, as: "the input of child \"\(id)\""), id: id, TypedErrors(C.Failure.self))
-    }
-
-    /// Starts a workflow as a child of this one, exactly once, and returns when it has started.
-    ///
-    /// Throws `StepFailed` when a workflow with this id is running already.
-    @concurrent
-    public func startChild<C: Workflow>(
-        _ workflow: C.Type, _ input: C.Input, id: String, onParentEnd policy: ParentEndPolicy = .abandon
-    ) async throws {
-        let _: Nothing = try await child(
-            C.workflowType, version: C.version, on: Self.swiftQueue,
-            try stored(input, as: "the input of child \"\(id)\""), id: id, nil, ParentEnd(policy))
-    }
-
-    /// As `startChild(_:_:id:onParentEnd:)`, for a workflow that SDK workers execute.
-    @concurrent
-    public func startChild(
-        _ type: String, on queue: String, _ input: some Encodable & Sendable, id: String,
-        onParentEnd policy: ParentEndPolicy = .abandon
-    ) async throws {
-        let _: Nothing = try await child(
-            type, version: 0, on: queue, try JSON.encode(input), id: id, nil, ParentEnd(policy))
-    }
-
-    /// As `child(_:_:id:)`, for a workflow that SDK workers execute.
-    @concurrent
-    public func child<Output: Decodable & Sendable>(
-        _ type: String, on queue: String, _ input: some Encodable & Sendable, id: String,
-        returning output: Output.Type = Output.self
-    ) async throws -> Output {
-        try await child(type, version: 0, on: queue, try JSON.encode(input), id: id, nil)
-    }
-
-    /// One child for each input, all at the same time. Returns their results in the order of the inputs.
-    ///
-    /// Throws `WorkflowFailure` before any child starts if two of them get the same id.
-    @concurrent
-    public func children<C: Workflow>(
-        _ workflow: C.Type, _ inputs: [C.Input], id: (C.Input) -> String
-    ) async throws -> [C.Output] {
-        let ids = inputs.map(id)
-        var seen: Set<UTF8Key> = []
-        if ownExecution?.run.namesCalls == true, let repeated = ids.first(where: { !seen.insert(UTF8Key($0)).inserted })
-        {
-            throw WorkflowFailure(
-                unfit: "two children have the id \"\(repeated)\", so none has started: give each an id of its own")
-        }
-        return try await withThrowingTaskGroup(of: (Int, C.Output).self) { group in
-            for (place, input) in inputs.enumerated() {
-                let id = ids[place]
-                group.addTask { (place, try await self.child(workflow, input, id: id)) }
-            }
-            var results: [Int: C.Output] = [:]
-            for try await (place, result) in group { results[place] = result }
-            return inputs.indices.compactMap { results[$0] }
-        }
-    }
-
-    private static let swiftQueue = "raftoral/functions"
-
-    /// - Parameter parentEnd: unless it is unspecified, the call waits only for the start.
-    private func child<Output: Decodable & Sendable>(
-        _ type: String, version: UInt32, on queue: String, _ payload: Payload, id: String,
-        _ errors: TypedErrors?, _ parentEnd: ParentEnd = .unspecified
-    ) async throws -> Output {
-        let record = try await awaited(Call(parentEnd == .unspecified ? .child : .childStart, id)) {
-            run, epoch, claim in
-            .delegation(
-                .init(
-                    run: run, epoch: epoch, position: claim.position, key: id, workflowID: id, type: type,
-                    version: version,
-                    taskQueue: queue, input: payload, parentEnd: parentEnd, call: claim.marks))
-        }
-        return try await result(of: record, errors)
-    }
-
     // MARK: - Values
 
-    private func result<Output: Decodable>(of record: HistoryEvent, _ errors: TypedErrors?) async throws -> Output {
+    func result<Output: Decodable>(of record: HistoryEvent, _ errors: TypedErrors?) async throws -> Output {
         if record.failure.isEmpty, let value = record.value {
             return try await read(record) { try JSON.decode(Output.self, value) }.get()
         }
@@ -230,15 +134,5 @@ extension WorkflowContext {
             if case .success(let error) = typed { throw error }
         }
         throw StepFailed(step: record.key, attempts: record.attempt, message: record.failure)
-    }
-}
-
-extension ParentEnd {
-    fileprivate init(_ policy: ParentEndPolicy) {
-        switch policy {
-        case .abandon: self = .abandon
-        case .cancel: self = .cancel
-        case .terminate: self = .terminate
-        }
     }
 }

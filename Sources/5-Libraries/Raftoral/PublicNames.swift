@@ -91,6 +91,7 @@ public typealias TraceContext = RaftoralBase.TraceContext
 public typealias Payload = RaftoralBase.Payload
 public typealias PayloadCodec = RaftoralRuntime.PayloadCodec
 public typealias ParentEndPolicy = RaftoralRuntime.ParentEndPolicy
+public typealias StartOptions = RaftoralRuntime.StartOptions
 public typealias RunID = RaftoralBase.RunID
 
 // MARK: - Calls of proto/raftoral.proto

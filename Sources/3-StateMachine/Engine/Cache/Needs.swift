@@ -126,8 +126,7 @@ extension ExecutionMachine {
         case .delegation(let child) where !child.workflowID.isEmpty:
             [.newest(run.state.namespace, UTF8Key(child.workflowID))]
         case .start, .checkpoint, .timerStart, .timerFire, .signalWait, .delegation, .updateVerdict, .ownerChange,
-            .stall, .variablePut,
-            .variableCompareAndSwap, .variableDelete, .settings, .execution:
+            .stall, .variablePut, .variableCompareAndSwap, .variableDelete, .settings, .execution:
             []
         }
     }

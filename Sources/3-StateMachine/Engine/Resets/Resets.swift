@@ -121,7 +121,7 @@ struct Resets {
                 guard let event = later.history.event(id), let attributes = event.attributes else { continue }
                 if let retried, later === base {
                     if attributes.isOutcome(ofAny: retried) { continue }
-                    if kept.contains(id) { run.append(attributes, change) }
+                    if kept.contains(id) { run.swift.keep(attributes, at: id, of: base, change) }
                     run.activities.reapply(outcome: event, &startedIDs, change)
                 }
                 if later === base { run.reset.reapply(answer: attributes, change) }

@@ -14,6 +14,8 @@ extension Rules {
     package var resumesStalledRuns: Bool { isLevel10 }
     /// An operator can pause a Swift run. Before: that was refused.
     var pausesSwiftRuns: Bool { isLevel10 }
+    /// A Swift run can set its search attributes, and the options of its children. Before: those fields were unknown.
+    var takesSwiftOptions: Bool { isLevel10 }
     /// The group knows which Swift workflows each member has. Before: all were taken to have the same.
     package var hasCatalog: Bool { isLevel10 }
     /// The tasks of a durable function go only to workers that read its history's format. Before: to any worker.

@@ -34,7 +34,15 @@ extension SwiftCommands {
         if record.kind == .child, !engine.rules.readsStore {
             try change.limits.require(.runningCount, engine.runningCount + 1, max: change.limits.runningCountMax)
         }
-        let command = Temporal.Command(delegation, named: record.delegationID)
+        var command = Temporal.Command(delegation, named: record.delegationID)
+        if engine.rules.takesSwiftOptions, let options = delegation.options,
+            case .startChildWorkflowExecutionCommandAttributes(var child)? = command.attributes
+        {
+            do { try child.add(options, parent: run) } catch {
+                return fail(record, because: "\(error)", in: run, &change)
+            }
+            command.attributes = .startChildWorkflowExecutionCommandAttributes(child)
+        }
         if let problem = run.commands.problem(in: [command], change) { throw .invalid(problem.reason) }
         engine.update(run, &change) { run, change in
             var outcome = CommandOutcome()
@@ -126,6 +134,15 @@ extension SwiftPart {
         _ = run.flushBufferedEvents(change)
     }
 
+    /// The event of a refused start does not say whether the other workflow of the id still runs.
+    func failure(of end: DelegationEnd) -> String {
+        guard end.isDuplicate,
+            case .startChildWorkflowExecutionInitiatedEventAttributes(let child)? = run.history[end.startEventID],
+            child.workflowIDReusePolicy == .rejectDuplicate || child.workflowIDReusePolicy == .allowDuplicateFailedOnly
+        else { return end.failure }
+        return end.failure + ", or has ended and `idReuse` forbids another"
+    }
+
     /// The position in the code that waits for this end.
     func position(of end: DelegationEnd) -> UInt32? {
         switch run.history[end.startEventID] {
@@ -152,6 +169,7 @@ struct DelegationEnd {
     private(set) var value: Payload?
     private(set) var failure = ""
     private(set) var hasUsedUpAttempts = false
+    private(set) var isDuplicate = false
 
     /// Nil for all other events.
     init?(_ attributes: EventAttributes?) {
@@ -168,8 +186,9 @@ struct DelegationEnd {
         case .childWorkflowExecutionTimedOutEventAttributes: failure = "its time is over"
         case .childWorkflowExecutionTerminatedEventAttributes: failure = "it was terminated"
         case .startChildWorkflowExecutionFailedEventAttributes(let end):
+            isDuplicate = end.cause == .workflowAlreadyExists
             failure =
-                end.cause == .workflowAlreadyExists
+                isDuplicate
                 ? "a workflow with the id '\(end.workflowID)' runs already" : "it could not be started"
         default: return nil
         }

@@ -12,6 +12,7 @@ import RaftoralTemporalMessages
 // A marker's `details` has `place`, the JSON object `{"position":…,"epoch":…,"attempt":…}`, and `result`. A failure is
 // in `failure`; `result` then contains the error itself if its type is known. A wait receives the oldest signal or
 // accepted update of its name that no earlier wait has received. A bound compensation has the key of its step in `undoes`.
+// A child whose options were refused is a marker with a failure, too.
 //
 // The marks of a call are `"call":[ANCHOR,TRAITS,KEY NUMBER]` at the end of `place`, and the detail `id`. A name with marks is
 // `POSITION-EPOCH-ANCHOR-TRAITS-LENGTH/KEY/ID`, where LENGTH counts the bytes of the key.

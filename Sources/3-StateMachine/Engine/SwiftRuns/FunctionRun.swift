@@ -117,7 +117,8 @@ package struct SwiftPart: RunPart {
         case .workflowExecutionTerminatedEventAttributes(let end): didEnd(.terminated, nil, end.reason, index, time)
         default:
             guard let end = DelegationEnd(event.attributes) else { return }
-            complete(position(of: end), end.value, end.failure, index, time, hasUsedUpAttempts: end.hasUsedUpAttempts)
+            complete(
+                position(of: end), end.value, failure(of: end), index, time, hasUsedUpAttempts: end.hasUsedUpAttempts)
         }
     }
 

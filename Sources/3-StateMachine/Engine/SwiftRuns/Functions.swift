@@ -28,6 +28,9 @@ struct SwiftCommands {
             guard checkpoint.value != nil || !checkpoint.failure.isEmpty else {
                 throw .invalid("the checkpoint has neither a value nor a failure")
             }
+            if !checkpoint.searchAttributes.isEmpty, engine.rules.takesSwiftOptions {
+                return try upsert(checkpoint.searchAttributes, by: record, in: run, function, &change)
+            }
             if engine.rules.resumesSteps { record.begunCount = checkpoint.begunCount }
             if engine.rules.pausesSteps, record.kind == .step {
                 record.isFinal = checkpoint.isFinal && !record.failure.isEmpty
@@ -145,6 +148,17 @@ struct SwiftCommands {
         try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))
         engine.update(run, &change) { $0.swift.add(record, $1) }
         return nil
+    }
+
+    /// Records that a call has failed. A refusal of its command would end the run, and its sagas would undo nothing.
+    func fail(_ call: HistoryEvent, because reason: String, in run: Execution, _ change: inout Change) -> CommandResult
+    {
+        var record = call
+        record.value = nil
+        record.failure = reason.shortened(to: change.limits.failureByteCountMax)
+        record.isPending = false
+        engine.update(run, &change) { $0.swift.add(record, $1) }
+        return .recorded
     }
 
     /// From level 7 on no record counts for the limit of the state.

@@ -81,6 +81,26 @@ extension Temporal.StartWorkflowExecutionRequest {
     }
 }
 
+extension Temporal.StartChildWorkflowExecutionCommandAttributes {
+    mutating func add(_ options: RunOptions, parent: Execution) throws(CommandRejection) {
+        guard options.delayMilliseconds == 0 else {
+            throw .invalid("a child cannot have a delay: sleep before its start")
+        }
+        guard options.idConflict == .fail else {
+            throw .invalid("a child cannot replace a running workflow: end that first, or choose another id")
+        }
+        var start = request
+        try start.add(options)
+        if let reason = start.searchAttributes?.problem(parent.attributeTypes) { throw .invalid(reason) }
+        workflowExecutionTimeout = start.workflowExecutionTimeout
+        workflowRunTimeout = start.workflowRunTimeout
+        workflowIDReusePolicy = start.workflowIDReusePolicy
+        memo = start.memo
+        searchAttributes = start.searchAttributes
+        priority = start.priority
+    }
+}
+
 extension Execution {
     /// The memo in the terms of Raftoral's own API.
     package var memo: [String: Payload] {
@@ -121,7 +141,7 @@ extension Execution {
 }
 
 extension Temporal.Payload {
-    fileprivate init(_ payload: RaftoralBase.Payload) {
+    init(_ payload: RaftoralBase.Payload) {
         self.init(metadata: ["encoding": Array(payload.encoding.utf8)], data: payload.data)
     }
 }

@@ -43,13 +43,8 @@ struct WorkerCommands {
                     markerName: marker.markerName, details: marker.details, workflowTaskCompletedEventID: completedID,
                     header: marker.header, failure: marker.failure), change, userMetadata: metadata)
             run.sdk.didRecord(marker: marker.markerName, eventID)
-        case .upsertWorkflowSearchAttributesCommandAttributes(var upsert):
-            upsert.searchAttributes?.clean(run.attributeTypes, change.rules, keepsNulls: true)
-            run.append(
-                .upsertWorkflowSearchAttributes(
-                    workflowTaskCompletedEventID: completedID, searchAttributes: upsert.searchAttributes), change,
-                userMetadata: metadata)
-            run.state.request.merge(upsert.searchAttributes?.indexedFields ?? [:])
+        case .upsertWorkflowSearchAttributesCommandAttributes(let asked):
+            upsert(asked.searchAttributes, completedID: completedID, metadata: metadata, change)
             outcome.changesRequest = true
         case .modifyWorkflowPropertiesCommandAttributes(let modify):
             run.append(
@@ -60,6 +55,18 @@ struct WorkerCommands {
             outcome.changesRequest = true
         default: end(command, completedID, change)
         }
+    }
+
+    func upsert(
+        _ asked: Temporal.SearchAttributes?, completedID: Int64 = 0, metadata: [UInt8] = [], _ change: borrowing Change
+    ) {
+        var attributes = asked
+        attributes?.clean(run.attributeTypes, change.rules, keepsNulls: true)
+        run.append(
+            .upsertWorkflowSearchAttributes(workflowTaskCompletedEventID: completedID, searchAttributes: attributes),
+            change,
+            userMetadata: metadata)
+        run.state.request.merge(attributes?.indexedFields ?? [:])
     }
 
     private func end(_ command: Temporal.Command, _ completedID: Int64, _ change: borrowing Change) {

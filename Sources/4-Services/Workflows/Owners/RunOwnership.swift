@@ -59,7 +59,7 @@ final class RunOwnership {
         runtime.isFrozen = {
             machine.engine.split != nil && machine.engine.cache[$0.index]?.namespace?.isFrozen == true
         }
-        runtime.pausesSteps = { machine.engine.rules.pausesSteps }
+        runtime.hasLevel10 = { machine.engine.rules.pausesSteps }
         runtime.choiceOfNamespace = { machine.engine.cache[$0.index]?.namespace?.record.onMaxAttempts }
         runtime.isBarred = quarantine.bars
         quarantine.onRelease = { [weak runtime] in runtime?.resumePassedOver() }

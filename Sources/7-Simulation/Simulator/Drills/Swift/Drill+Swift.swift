@@ -3,7 +3,7 @@ extension Drill {
         SwiftStage.drill("swiftSteps", SwiftCase.ofSteps + SwiftCase.ofPauses + SwiftCase.ofSagas),
         SwiftStage.drill("swiftMessages", SwiftCase.ofMessages + SwiftCase.ofChildren + SwiftCase.ofActivities),
         SwiftStage.drill("swiftRuns", SwiftCase.ofReplays + SwiftCase.ofCalls),
-        SwiftStage.drill("swiftControls", SwiftCase.ofPausedRuns + SwiftCase.ofValidators),
+        SwiftStage.drill("swiftControls", SwiftCase.ofPausedRuns + SwiftCase.ofValidators + SwiftCase.ofOptions),
         client("swiftLists") { try await SwiftListDrill(client: $0).play() },
         client("swiftVariables") { try await SwiftVariableDrill($0).play() },
     ]

@@ -1,9 +1,10 @@
 import FoundationEssentials
 import RaftoralBase
 import RaftoralMessages
-import RaftoralRuntime
 
 /// How a workflow starts. Runs that continue it as new keep all of this but the delay.
+///
+/// A child can have all but `delay` and `terminatesRunning`.
 public struct StartOptions: Sendable {
     /// Whether a workflow id whose last run has ended may start again.
     public enum IDReuse: Sendable {
@@ -56,12 +57,14 @@ public struct StartOptions: Sendable {
 
 extension RunOptions {
     /// Nil when all are defaults: such a start works at every protocol level.
-    init?(_ options: StartOptions, for client: some WorkflowClient) throws(WorkflowCallError) {
+    /// `memo` and `searchAttributes` are those of the options, encoded.
+    package init?(_ options: StartOptions, memo: [String: Payload], searchAttributes: [String: Payload]) {
         self.init(
             timeoutMilliseconds: options.timeout.map { max(1, $0.milliseconds) } ?? 0,
             runTimeoutMilliseconds: options.runTimeout.map { max(1, $0.milliseconds) } ?? 0,
             delayMilliseconds: options.delay?.milliseconds ?? 0,
-            idConflict: options.terminatesRunning ? .terminateExisting : .fail,
+            idConflict: options.terminatesRunning ? .terminateExisting : .fail, memo: memo,
+            searchAttributes: searchAttributes,
             priorityKey: Int32(clamping: options.priority.key), fairnessKey: options.priority.fairnessKey,
             fairnessWeight: options.priority.fairnessWeight)
         switch options.idReuse {
@@ -69,17 +72,17 @@ extension RunOptions {
         case .unlessCompleted: idReuse = .unlessCompleted
         case .reject: idReuse = .reject
         }
-        for (key, value) in options.memo { memo[key] = try client.encode(value, "the memo \"\(key)\"") }
-        for (name, value) in options.searchAttributes {
-            do {
-                let json = try (value as? Date).map { try JSON.encode($0.rfc3339) } ?? JSON.encode(value)
-                searchAttributes[name] = json
-            } catch { throw .unreadable("the search attribute \"\(name)\": \(error)") }
-        }
         if self == RunOptions() { return nil }
     }
 }
 
+extension JSON {
+    package static func encode(searchAttribute value: any Encodable & Sendable) throws -> Payload {
+        if let date = value as? Date { return try encode(date.rfc3339) }
+        return try encode(value)
+    }
+}
+
 extension Date {
-    var rfc3339: String { ISO8601FormatStyle(includingFractionalSeconds: true).format(self) }
+    package var rfc3339: String { ISO8601FormatStyle(includingFractionalSeconds: true).format(self) }
 }

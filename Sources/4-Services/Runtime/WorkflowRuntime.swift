@@ -169,7 +169,8 @@ public final class WorkflowRuntime {
         // An execution has read from the machine that goes; replay on the new one brings it to the same place.
         let interrupted = executions.compactMapValues { $0.unfinishedWorkCount > 0 ? max(1, $0.deliveredIndex) : nil }
         dropAll()
-        self.interrupted = interrupted
+        // A paused run may not have executed since the snapshot before.
+        self.interrupted.merge(interrupted) { max($0, $1) }
         self.runs = runs
         resume()
     }
@@ -252,6 +253,7 @@ public final class WorkflowRuntime {
         unregistered.remove(id)
         if run == nil {
             awaitingActors.remove(id)
+            interrupted[id] = nil
             executedIndexes[id] = nil
         } else if parked.contains(id) {
             executedIndexes[id] = 0
@@ -319,8 +321,9 @@ public final class WorkflowRuntime {
         while let id = resting.first {
             resting.remove(id)
             guard executions[id]?.onlyWaits == true, !awaitingActors.contains(id) else { continue }
+            let hasSlot = !slotless.contains(id)
             park(id)
-            return true
+            if hasSlot { return true }
         }
         return false
     }

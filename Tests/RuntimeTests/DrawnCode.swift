@@ -11,6 +11,7 @@ final class World: SerialExecutor, @unchecked Sendable {
     private(set) var faults: [String] = []
     /// The effects of single attempts that may not begin again.
     var attempted: Set<String> = []
+    var attemptCount = 0
     private var times: [Int: Date] = [:]
 
     init(seed: UInt64) { random = SeededRandom(seed: seed) }
@@ -124,6 +125,7 @@ struct DrawnCode: Sendable {
     {
         let effect = "do \(step.number)"
         let body: @Sendable (StepToken) async throws -> Receipt = { token in
+            world.attemptCount += 1
             if step.isSingleAttempt {
                 world.expect(world.attempted.insert(effect).inserted, "\(effect) has a second attempt")
             }

@@ -23,6 +23,10 @@ final class GeneratedWorkflowTests: XCTestCase {
         XCTAssertGreaterThan(counts["ended after an edit", default: 0], 0)
     }
 
+    func test_aPauseAtAnyEntryBeginsNoStep_andGivesTheEffectsOfAnUndisturbedRun() throws {
+        for seed: UInt64 in 1...40 { XCTAssertNil(try DrawnCase(seed: seed).firstFaultOfPauses(), "seed \(seed)") }
+    }
+
     func test_runsWithTheRulesOfTheLastReleaseFail() throws {
         var counts: [String: Int] = [:]
         let faults = try (1...100).compactMap { try DrawnCase(seed: $0, level: 9).firstFault(&counts) }
@@ -61,6 +65,31 @@ private final class DrawnCase {
                 let fault = try isEdited ? deploy(trial, &counts) : restart(trial, &counts)
                 if let fault { return "entry \(entry): \(fault)\n\(piece)\n\(try trial.description)" }
                 if isOver { return nil }
+            }
+        }
+        return "the run does not end"
+    }
+
+    func firstFaultOfPauses() throws -> String? {
+        var counts: [String: Int] = [:]
+        for entry in 0..<200 {
+            let trial = try Trial(piece, drawer.isStrict, seed: seed << 8 + UInt64(entry), level, cancellation)
+            defer { trial.cluster.crash(1) }
+            guard try trial.advance(entryCount: entry),
+                trial.cluster.execute(.pause(request: .init(workflowID: "w"))) == .done
+            else { return nil }
+            let begun = trial.world.attemptCount
+            try trial.advance()
+            if drawer.chance(3) { try trial.restart(with: piece) }
+            try trial.advance()
+            guard trial.world.attemptCount == begun,
+                trial.cluster.execute(.unpause(request: .init(workflowID: "w"))) == .done
+            else { return "entry \(entry): the run has continued in its pause\n\(piece)" }
+            // A restart would hide that the end of the pause has not woken the code.
+            let restarts = drawer.chance(2)
+            try trial.advance(entryCount: restarts ? drawer.number(below: 6) : 10_000)
+            if let fault = try restarts ? restart(trial, &counts) : trial.fault(among: endings) {
+                return "entry \(entry): \(fault)\n\(piece)\n\(try trial.description)"
             }
         }
         return "the run does not end"

@@ -377,7 +377,7 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
         guard let run = runs.run(id), let record = run.record(at: position) else { return }
         // A wait may have begun under an earlier owner.
         let isWait =
-            record.kind == .timer || record.kind == .signal || record.kind == .activity || record.kind == .child
+            record.kind == .timer || record.kind.isMessage || record.kind == .activity || record.kind == .child
         if !isWait, record.epoch != run.epoch {
             fail(
                 "only the owner records",

@@ -59,6 +59,22 @@ final class PlanTests: XCTestCase {
         }
     }
 
+    func testPausedSwiftRunsOutlastASplitAndARestore() throws {
+        let plan = """
+            nodes 1 shards 1 archive false
+            1 0 startSwift a refuse plain
+            2 0 startSwift b refuse outage
+            3 50 pause a newest
+            4 50 pause b newest
+            5 500 cancel a newest
+            6 1000 split whole toTheEnd plain
+            7 4500 backUp
+            8 6000 restore plain
+            9 9000 unpause a
+            """
+        XCTAssertNil(try run(plan, seed: 1).violation)
+    }
+
     func testPausedSwiftStepsOutlastASplitAndARestore() throws {
         let plan = """
             nodes 1 shards 1 archive false

@@ -46,6 +46,11 @@ final class BadDayTests: XCTestCase {
         try check(nodes: 1, ["0 slowDisks all 5000 plain"])
     }
 
+    func testASlowLeaderRenewsTheLeasesOfRunsThatAreNotInMemory() throws {
+        let functions = (1...30).map { "\($0 * 10) function plain retried 20000" }
+        try check(nodes: 3, functions + ["5000 slowDisks followers 5000 plain"])
+    }
+
     func testAMajorityOfHungDisksIsReportedAsDown() throws {
         try check(nodes: 3, ["0 hangDisks followers"])
         try check(nodes: 1, shards: 3, ["0 hangDisks leader"])

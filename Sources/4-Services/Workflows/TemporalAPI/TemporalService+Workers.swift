@@ -138,17 +138,27 @@ extension TemporalService {
 
     func heartbeat(_ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatRequest) {
         guard let token = ownToken(request.taskToken) else { return translate(request, call, for: heartbeat) }
-        // The entry follows. If it is lost with this leader, the next one grants a whole lease.
-        if workflows.group.isSlow, request.details.isEmpty, workflows.group.takesCommands,
-            let run = engine.run(token.run), run.namespaceName.isExactly(namespace),
-            workflows.deadlines.onlyRenewsLease(of: token, in: run)
-        {
+        guard workflows.group.isSlow, workflows.group.isLeader, request.details.isEmpty else {
+            return storeHeartbeat(call, request, token)
+        }
+        let renew = {
+            guard workflows.group.takesCommands, let run = engine.run(token.run),
+                run.namespaceName.isExactly(namespace), workflows.deadlines.onlyRenewsLease(of: token, in: run)
+            else { return storeHeartbeat(call, request, token) }
+            // The entry follows. If it is lost with this leader, the next one grants a whole lease.
             reached("a slow leader renews a lease before its entry is stored")
             let heartbeat = ExecutionCommand.heartbeat(target: .init(token: token), identity: request.identity)
             var refusal: CommandError?
             dispatcher.propose(heartbeat, in: namespace) { refusal = $0.commandError }
-            return refusal.map { call.fail($0) } ?? call.respond([])
+            if let refusal { call.fail(refusal) } else { call.respond([]) }
         }
+        let id = RunID(group: workflows.group.id, index: token.run)
+        if workflows.machine.needsFetch(id) { workflows.machine.fetch([id], completion: renew) } else { renew() }
+    }
+
+    private func storeHeartbeat(
+        _ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatRequest, _ token: TaskToken
+    ) {
         record(.init(target: .init(token: token), details: request.details, identity: request.identity), for: call) {
             Temporal.RecordActivityTaskHeartbeatResponse(cancelRequested: $0, activityPaused: $1, activityReset: $2)
         }

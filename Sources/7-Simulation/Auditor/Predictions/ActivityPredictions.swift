@@ -119,10 +119,14 @@ private struct ActivityLife {
         }
     }
 
+    /// `ClusterClock` applies its slew of 1 % in steps, a little over a second apart.
+    private static let slewStepMilliseconds: Int64 = 15
+
     // Without faults, the cluster's time runs within 2 % of the worker's.
     private func earliest(_ time: Nanoseconds, in attempt: ActivityHandOut) -> Int64 {
         guard all.auditor.calm != nil else { return attempt.startTime }
-        return attempt.startTime + max(0, (Int64(time) - Int64(attempt.receivedAt)) / 1_020_000 - 2)
+        let elapsed = (Int64(time) - Int64(attempt.receivedAt)) / 1_020_000
+        return attempt.startTime + max(0, elapsed - Self.slewStepMilliseconds)
     }
 
     private func latest(_ time: Nanoseconds, in attempt: ActivityHandOut) -> Int64 {

@@ -11,6 +11,7 @@ from typing import Any, Protocol
 from .._errors import Unfit, Unstorable, UsageError, log
 from . import schema as pb
 from . import values
+from .sets import with_sorted_sets
 from .stored import notes
 from .stored.accepted import copy_of
 from .stored.annotations import annotations, unwrapped
@@ -252,10 +253,11 @@ def has_notes(packed: pb.Payloads) -> bool:
 
 def digest(parameters: Parameters, args: Sequence[object], kwargs: dict[str, Any], packed: pb.Payloads) -> str:
     """The digest of arguments as format 1 writes them, because a reset can change a run's format, but not its keys."""
+    bound, named = parameters.bound(args, kwargs), parameters.has_names and parameters.named(args, kwargs)
     if has_notes(packed):
         packed = pb.Payloads(payloads=[pb.Payload(data=payload.data) for payload in packed.payloads])
         with contextlib.suppress(Unstorable):
             # Format 1 has no keyword arguments.
-            if not (parameters.has_names and parameters.named(args, kwargs)):
-                packed = values.pack(*parameters.bound(args, kwargs))
-    return hashlib.sha256(packed.SerializeToString(deterministic=True)).hexdigest()
+            if not named:
+                packed = values.pack(*bound)
+    return hashlib.sha256(with_sorted_sets(packed, (bound, named)).SerializeToString(deterministic=True)).hexdigest()

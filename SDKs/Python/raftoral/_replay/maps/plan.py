@@ -4,7 +4,7 @@ import dataclasses
 import hashlib
 import itertools
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable
 from typing import Any
 
 from ..._errors import Mismatch
@@ -13,6 +13,7 @@ from ..._wire import values
 from ..._wire.flow_keys import key_attribute
 from ..._wire.messages import duration
 from ..._wire.rules import FORMAT_2
+from ..._wire.sets import sets_in
 from ..calls import child_key
 from ..definitions import Definition
 from ..run import Run
@@ -69,24 +70,6 @@ def _check(run: Run, function: Definition, items: object, limit: object) -> None
         run.refuse("a set has another order in each process: give ctx.map sorted(items)")
 
 
-def _has_set(item: object) -> bool:
-    pending: list[Any] = [item]
-    seen = set()
-    while pending:
-        if isinstance(value := pending.pop(), set | frozenset):
-            return True
-        if isinstance(value, str | bytes | int | float) or id(value) in seen:
-            continue
-        seen.add(id(value))
-        if isinstance(value, Mapping | Sequence):
-            pending += value.values() if isinstance(value, Mapping) else value
-        else:
-            declared = dataclasses.fields(value) if dataclasses.is_dataclass(value) else getattr(value, "__attrs_attrs__", ())
-            names = [field.name for field in declared] or getattr(type(value), "model_fields", [])
-            pending += [getattr(value, name, None) for name in names]
-    return False
-
-
 def plan_map(run: Run, function: Definition, items: Iterable[object], limit: int) -> Plan:
     _check(run, function, items, limit)
     listed = list(itertools.islice(items, ITEM_COUNT_MAX + 1))
@@ -103,7 +86,7 @@ def plan_map(run: Run, function: Definition, items: Iterable[object], limit: int
     occurrences, whole = run.maps.occurrences, hashlib.sha256()
     for index, item in enumerate(listed):
         packed = run.stored(rules.pack_arguments, function._parameters, (item,), {}, what=f"the item of {name}#{index}")
-        if b"[" in packed.payloads[0].data and _has_set(item):
+        if b"[" in packed.payloads[0].data and next(sets_in(item), None) is not None:
             run.refuse(f"item {index} of {map_id} holds a set, so each process would give it other keys: use a sorted list, or an id")
         whole.update(digest := item_digest(name, packed))
         count = occurrences[digest] = occurrences.get(digest, 0) + 1

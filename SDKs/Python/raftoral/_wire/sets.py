@@ -1,0 +1,67 @@
+"""Sets within values. They are stored as lists, whose order can differ in each process."""
+
+import contextlib
+import dataclasses
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from decimal import Decimal
+from typing import Any
+from uuid import UUID
+
+from .._errors import Unstorable
+from . import schema as pb
+from . import values
+
+
+def sets_in(root: object) -> Iterator[set[object] | frozenset[object]]:
+    pending: list[Any] = [root]
+    seen = set()
+    while pending:
+        if isinstance(value := pending.pop(), str | bytes | int | float) or id(value) in seen:
+            continue
+        seen.add(id(value))
+        if isinstance(value, set | frozenset):
+            yield value
+        pending += _parts(value)
+
+
+def _parts(value: Any) -> list[object]:
+    if isinstance(value, Mapping | Sequence | set | frozenset):
+        return list(value.values() if isinstance(value, Mapping) else value)
+    declared = dataclasses.fields(value) if dataclasses.is_dataclass(value) else getattr(value, "__attrs_attrs__", ())
+    names = [field.name for field in declared] or getattr(type(value), "model_fields", [])
+    return [getattr(value, name, None) for name in names]
+
+
+def _has_fixed_hash(value: object) -> bool:
+    """Python salts the hashes of strings and bytes (Data model, `object.__hash__`), and so of all that is made of them."""
+    if isinstance(value, int | float | Decimal | UUID):
+        return True
+    return not isinstance(value, str | bytes) and bool(parts := _parts(value)) and all(map(_has_fixed_hash, parts))
+
+
+def _ordered(node: Any, sets: set[str] | None = None) -> Any:
+    """Sorts the lists that have the members of one of the sets, or with None all lists."""
+    if isinstance(node, dict):
+        return {key: _ordered(one, sets) for key, one in node.items()}
+    if not isinstance(node, list):
+        return node
+    members = [_ordered(one, sets) for one in node]
+    return sorted(members, key=json.dumps) if sets is None or json.dumps(_ordered(node)) in sets else members
+
+
+def with_sorted_sets(packed: pb.Payloads, original: object) -> pb.Payloads:
+    """For a digest. A set of numbers has one order everywhere, and keeps the digest that release 0.5 gave it."""
+    sets = set()
+    for one in sets_in(original) if any(b"[" in payload.data for payload in packed.payloads) else ():
+        if len(one) > 1 and not _has_fixed_hash(one):
+            with contextlib.suppress(Unstorable):
+                sets.add(json.dumps(_ordered(json.loads(values.to_json(list(one))))))
+    if not sets:
+        return packed
+    ordered = pb.Payloads(payloads=packed.payloads)
+    for payload in ordered.payloads:
+        if not payload.metadata.get("encoding", b"").startswith(b"binary/"):
+            with contextlib.suppress(ValueError):
+                payload.data = json.dumps(_ordered(json.loads(payload.data), sets)).encode()
+    return ordered

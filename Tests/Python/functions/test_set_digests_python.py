@@ -1,0 +1,44 @@
+"""The keys of a child follow from the digest of its arguments, so a reset in another process must find the same one."""
+
+import hashlib
+import os
+import subprocess
+import sys
+
+from raftoral._wire import values
+from raftoral._wire.rules import digest
+
+PROGRAM = """
+import dataclasses
+from raftoral._wire import rules, values
+
+@dataclasses.dataclass
+class Order:
+    tags: set[str]
+    route: list[int]
+
+def body(order: Order, groups: set[frozenset[str]]): ...
+
+parameters = values.Parameters(body, skipped=0)
+for route in [1, 2], [2, 1]:
+    args = Order(set("abcdefgh"), route), {frozenset("ijkl"), frozenset("mnop")}
+    for form in rules.FORMAT_1, rules.STRICT:
+        print(rules.digest(parameters, args, {}, form.pack_arguments(parameters, args, {}, "the input")))
+"""
+
+
+def digests(seed):
+    environment = os.environ | {"PYTHONHASHSEED": seed, "PYTHONPATH": os.pathsep.join(sys.path)}
+    return subprocess.check_output([sys.executable, "-c", PROGRAM], env=environment).split()
+
+
+def test_the_order_of_a_list_counts_and_that_of_a_set_does_not():
+    found = digests("1")
+    assert found == digests("2")
+    assert found[0] == found[1] != found[2] == found[3]
+
+
+def test_a_set_of_numbers_keeps_its_released_digest():
+    packed = values.pack(numbers := {8, 1, 10})
+    released = hashlib.sha256(packed.SerializeToString(deterministic=True)).hexdigest()
+    assert digest(values.Parameters(lambda _: None, skipped=0), [numbers], {}, packed) == released

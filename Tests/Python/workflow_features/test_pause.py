@@ -193,11 +193,12 @@ def test_the_commands_pause_and_unpause(player, processes, node):
     assert "not paused" in run("unpause", player.name)[2]
 
 
-def test_a_swift_workflow_is_refused(player):
+def test_a_swift_workflow_pauses_and_continues(player):
     swift = {"workflow_type": {"name": "fibonacci"}, "task_queue": {"name": "raftoral/functions"}, "input": payloads({"n": 3})}
     player.start(**swift, workflow_start_delay={"seconds": 3600})
-    refusal = pause(player)
-    assert refusal.code == REFUSED and "is a Swift workflow" in refusal.message
+    for change, status in (pause, PAUSED), (unpause, WorkflowExecutionStatus.WORKFLOW_EXECUTION_STATUS_RUNNING):
+        assert not isinstance(change(player), Refusal)
+        assert player.describe().workflow_execution_info.status == status
 
 
 @workflow.defn

@@ -232,7 +232,8 @@ final class MessagesHostileBytesTests: XCTestCase {
 
     func test_aCommandMustBeOneThatIsKnown() {
         expect(Command.self, [], "raftoral.WorkflowCommand", .noKnownAlternative)
-        expect(Command.self, [0x7A, 0], "raftoral.WorkflowCommand", .noKnownAlternative)
+        // Field 2047.
+        expect(Command.self, [0xFA, 0x7F, 0], "raftoral.WorkflowCommand", .noKnownAlternative)
         expect(RaftEnvelope.self, [0x12, 0], "raftoral.WorkflowCommand", .noKnownAlternative)
         expect(MembershipCommand.self, [0x7A, 0], "raftoral.state.DirectoryCommand", .noKnownAlternative)
     }

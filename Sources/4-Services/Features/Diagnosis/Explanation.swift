@@ -260,6 +260,8 @@ struct Explanation {
 
     /// The type of the failure that our SDKs report for a step's result that the code cannot read.
     private static let unfitResult = "UnfitResult"
+    /// The error of our SDKs for a call to the cluster, or to the store of large values.
+    private static let failedCall = "CallError"
 
     private var remedyForCode: String {
         switch group.cause {
@@ -282,6 +284,7 @@ struct Explanation {
                 + "and the others get another name and ids."
         case Wait.olderSDK: "Start workers with the newer package raftoral. No attempt is used up meanwhile."
         case Wait.codec: "Give all nodes the codec and its keys, and restart them."
+        case Self.failedCall: "Do what the error says. The workflows then continue automatically."
         default: "Fix the code and deploy it. The workflows then continue automatically."
         }
     }

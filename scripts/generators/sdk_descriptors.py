@@ -27,7 +27,12 @@ METHODS = {
     "operatorservice": "DeleteNamespace",
     "testservice": "LockTimeSkipping UnlockTimeSkipping Sleep",
 }
-OWN_METHODS = "GetWorkerLimits CreateLimit CreateRate SetLimit ListLimits GetWaits GetPausedSteps AnswerStep"
+OWN_METHODS = "GetWorkerLimits CreateLimit CreateRate SetLimit ListLimits GetWaits GetPausedSteps AnswerStep FinishStep"
+# Raftoral's services do not import Temporal's API, so they declare these messages as bytes.
+TEMPORAL_FIELDS = {
+    "FinishStepResponse.workflow_task": "PollWorkflowTaskQueueResponse",
+    "FinishStepResponse.activity_tasks": "PollActivityTaskQueueResponse",
+}
 
 
 def roots() -> list[Descriptor]:
@@ -55,6 +60,11 @@ def own_file(own: Path) -> descriptor_pb2.FileDescriptorProto:
     merged = descriptor_pb2.FileDescriptorProto(name="raftoral.proto", syntax="proto3")
     for file in files:
         merged.MergeFrom(pruned(file, types))
+    merged.dependency.append("temporal/api/workflowservice/v1/request_response.proto")
+    for message in merged.message_type:
+        for field in message.field:
+            if name := TEMPORAL_FIELDS.get(f"{message.name}.{field.name}"):
+                field.type, field.type_name = field.TYPE_MESSAGE, f".temporal.api.workflowservice.v1.{name}"
     return merged
 
 

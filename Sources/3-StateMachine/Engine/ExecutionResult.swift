@@ -54,6 +54,8 @@ public enum ExecutionResult: Equatable, Sendable {
     /// With tasks that are due at once, and handed out to the same worker. `resetEventID`: the worker has to forget all events
     /// after this one.
     case completed(next: TaskToken?, activities: [TaskToken], resetEventID: Int64 = 0)
+    /// The decisions that came with the result of a step are stored, and have begun these attempts.
+    indirect case decided(DecidedStep, activities: [TaskToken])
     case heartbeat(isCancelRequested: Bool, isPaused: Bool = false, isReset: Bool = false)
     indirect case options(Temporal.ActivityOptions)
     indirect case runOptions(Temporal.WorkflowExecutionOptions)

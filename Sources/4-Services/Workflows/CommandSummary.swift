@@ -128,6 +128,7 @@ package struct CommandSummary {
         case .startActivity(let command): concerns(command.run)
         case .advance(let command): concerns(command.run)
         case .completeWorkflowTask(let command): concerns(command.token.run)
+        case .finishStep(let command): concerns(command.token.run)
         case .failWorkflowTask(let command): concerns(command.token.run)
         case .endActivity(let command): concerns(command.target.token?.run)
         case .heartbeat(let command): concerns(command.target.token?.run)

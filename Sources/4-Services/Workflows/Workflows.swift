@@ -78,7 +78,11 @@ package final class Workflows: GroupService {
         }
         machine.admission = router.admission
         router.catchUp = { [self] call, body in read(for: call) { _ in body() } }
-        router.requestCheck = { path in PublicCall.checks[path].map { check in { check.refusal(of: $0) } } }
+        router.requestCheck = { path in
+            let isResult = path == FinishStepRequest.methodPath
+            let checked = isResult ? Temporal.RespondActivityTaskCompletedRequest.methodPath : path
+            return PublicCall.checks[checked].map { check in { check.refusal(of: $0) } }
+        }
         router.obstacleToRuns = { [self] in node.phase == .stopped ? nil : conversionObstacle }
         WorkflowService(workflows: self).register(on: router)
         VariableService(workflows: self).register(on: router)

@@ -3778,6 +3778,96 @@ void   raftoral__engine__end_activity__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__end_activity__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__finish_step__init
+                     (Raftoral__Engine__FinishStep         *message)
+{
+  static const Raftoral__Engine__FinishStep init_value = RAFTORAL__ENGINE__FINISH_STEP__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__finish_step__get_packed_size
+                     (const Raftoral__Engine__FinishStep *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__finish_step__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__finish_step__pack
+                     (const Raftoral__Engine__FinishStep *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__finish_step__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__finish_step__pack_to_buffer
+                     (const Raftoral__Engine__FinishStep *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__finish_step__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__FinishStep *
+       raftoral__engine__finish_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__FinishStep *)
+     protobuf_c_message_unpack (&raftoral__engine__finish_step__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__finish_step__free_unpacked
+                     (Raftoral__Engine__FinishStep *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__finish_step__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__decided_step__init
+                     (Raftoral__Engine__DecidedStep         *message)
+{
+  static const Raftoral__Engine__DecidedStep init_value = RAFTORAL__ENGINE__DECIDED_STEP__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__decided_step__get_packed_size
+                     (const Raftoral__Engine__DecidedStep *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__decided_step__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__decided_step__pack
+                     (const Raftoral__Engine__DecidedStep *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__decided_step__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__decided_step__pack_to_buffer
+                     (const Raftoral__Engine__DecidedStep *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__decided_step__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__DecidedStep *
+       raftoral__engine__decided_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__DecidedStep *)
+     protobuf_c_message_unpack (&raftoral__engine__decided_step__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__decided_step__free_unpacked
+                     (Raftoral__Engine__DecidedStep *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__decided_step__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__heartbeat__init
                      (Raftoral__Engine__Heartbeat         *message)
 {
@@ -5539,7 +5629,7 @@ void   raftoral__engine__answer_step__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[90] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[91] =
 {
   {
     "start",
@@ -6621,6 +6711,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "finish_step",
+    580,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, finish_step),
+    &raftoral__engine__finish_step__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -6665,6 +6767,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   72,   /* field[72] = end_split */
   70,   /* field[70] = expire_runs */
   7,   /* field[7] = fail_workflow_task */
+  90,   /* field[90] = finish_step */
   77,   /* field[77] = forget_answers */
   80,   /* field[80] = forget_update */
   11,   /* field[11] = heartbeat */
@@ -6714,7 +6817,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[22 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[23 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -6738,7 +6841,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 500, 87 },
   { 520, 88 },
   { 540, 89 },
-  { 0, 90 }
+  { 580, 90 },
+  { 0, 91 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -6748,10 +6852,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  90,
+  91,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  22,  raftoral__engine__execution_command__number_ranges,
+  23,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -14077,6 +14181,199 @@ const ProtobufCMessageDescriptor raftoral__engine__end_activity__descriptor =
   (ProtobufCMessageInit) raftoral__engine__end_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__engine__finish_step__field_descriptors[7] =
+{
+  {
+    "token",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FinishStep, token),
+    &raftoral__engine__task_token__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FinishStep, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "result",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FinishStep, result),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "sticky_queue",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FinishStep, sticky_queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "decisions",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FinishStep, decisions),
+    &temporal__api__workflowservice__v1__respond_workflow_task_completed_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "functions",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__FinishStep, n_functions),
+    offsetof(Raftoral__Engine__FinishStep, functions),
+    &raftoral__engine__child_function__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_event_id",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FinishStep, last_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__finish_step__field_indices_by_name[] = {
+  4,   /* field[4] = decisions */
+  5,   /* field[5] = functions */
+  1,   /* field[1] = identity */
+  6,   /* field[6] = last_event_id */
+  2,   /* field[2] = result */
+  3,   /* field[3] = sticky_queue */
+  0,   /* field[0] = token */
+};
+static const ProtobufCIntRange raftoral__engine__finish_step__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__finish_step__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.FinishStep",
+  "FinishStep",
+  "Raftoral__Engine__FinishStep",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__FinishStep),
+  7,
+  raftoral__engine__finish_step__field_descriptors,
+  raftoral__engine__finish_step__field_indices_by_name,
+  1,  raftoral__engine__finish_step__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__finish_step__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__decided_step__field_descriptors[4] =
+{
+  {
+    "fingerprint",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DecidedStep, fingerprint),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "milliseconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DecidedStep, milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "history_byte_count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DecidedStep, history_byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "suggests_continue_as_new",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DecidedStep, suggests_continue_as_new),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__decided_step__field_indices_by_name[] = {
+  0,   /* field[0] = fingerprint */
+  2,   /* field[2] = history_byte_count */
+  1,   /* field[1] = milliseconds */
+  3,   /* field[3] = suggests_continue_as_new */
+};
+static const ProtobufCIntRange raftoral__engine__decided_step__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__decided_step__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.DecidedStep",
+  "DecidedStep",
+  "Raftoral__Engine__DecidedStep",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__DecidedStep),
+  4,
+  raftoral__engine__decided_step__field_descriptors,
+  raftoral__engine__decided_step__field_indices_by_name,
+  1,  raftoral__engine__decided_step__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__decided_step__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__engine__heartbeat__field_descriptors[3] =
 {
   {
@@ -14462,7 +14759,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[80] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[81] =
 {
   {
     "run_id",
@@ -15424,6 +15721,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "decided_step",
+    580,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, decided_step),
+    &raftoral__engine__decided_step__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -15442,6 +15751,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   22,   /* field[22] = children */
   5,   /* field[5] = closed_index */
   4,   /* field[4] = closed_milliseconds */
+  80,   /* field[80] = decided_step */
   43,   /* field[43] = deleted */
   74,   /* field[74] = dismissal */
   71,   /* field[71] = earlier_updates */
@@ -15507,7 +15817,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   79,   /* field[79] = wait_marker_event_id */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[19 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[20 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -15528,7 +15838,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 520, 74 },
   { 540, 76 },
   { 560, 78 },
-  { 0, 80 }
+  { 580, 80 },
+  { 0, 81 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -15538,10 +15849,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  80,
+  81,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  19,  raftoral__engine__execution_state__number_ranges,
+  20,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -7,6 +7,96 @@
 #endif
 
 #include "steps.pb-c.h"
+void   raftoral__finish_step_request__init
+                     (Raftoral__FinishStepRequest         *message)
+{
+  static const Raftoral__FinishStepRequest init_value = RAFTORAL__FINISH_STEP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__finish_step_request__get_packed_size
+                     (const Raftoral__FinishStepRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__finish_step_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__finish_step_request__pack
+                     (const Raftoral__FinishStepRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__finish_step_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__finish_step_request__pack_to_buffer
+                     (const Raftoral__FinishStepRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__finish_step_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__FinishStepRequest *
+       raftoral__finish_step_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__FinishStepRequest *)
+     protobuf_c_message_unpack (&raftoral__finish_step_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__finish_step_request__free_unpacked
+                     (Raftoral__FinishStepRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__finish_step_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__finish_step_response__init
+                     (Raftoral__FinishStepResponse         *message)
+{
+  static const Raftoral__FinishStepResponse init_value = RAFTORAL__FINISH_STEP_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__finish_step_response__get_packed_size
+                     (const Raftoral__FinishStepResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__finish_step_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__finish_step_response__pack
+                     (const Raftoral__FinishStepResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__finish_step_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__finish_step_response__pack_to_buffer
+                     (const Raftoral__FinishStepResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__finish_step_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__FinishStepResponse *
+       raftoral__finish_step_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__FinishStepResponse *)
+     protobuf_c_message_unpack (&raftoral__finish_step_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__finish_step_response__free_unpacked
+                     (Raftoral__FinishStepResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__finish_step_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__get_paused_steps_request__init
                      (Raftoral__GetPausedStepsRequest         *message)
 {
@@ -373,6 +463,227 @@ void   raftoral__start_batch_answer_response__free_unpacked
   assert(message->base.descriptor == &raftoral__start_batch_answer_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+static const ProtobufCFieldDescriptor raftoral__finish_step_request__field_descriptors[7] =
+{
+  {
+    "task_token",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FinishStepRequest, task_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "result",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FinishStepRequest, result),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FinishStepRequest, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespace",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FinishStepRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "sticky_queue",
+    101,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FinishStepRequest, sticky_queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "decisions",
+    102,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FinishStepRequest, decisions),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_event_id",
+    103,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FinishStepRequest, last_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__finish_step_request__field_indices_by_name[] = {
+  5,   /* field[5] = decisions */
+  2,   /* field[2] = identity */
+  6,   /* field[6] = last_event_id */
+  3,   /* field[3] = namespace */
+  1,   /* field[1] = result */
+  4,   /* field[4] = sticky_queue */
+  0,   /* field[0] = task_token */
+};
+static const ProtobufCIntRange raftoral__finish_step_request__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 101, 4 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__finish_step_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.FinishStepRequest",
+  "FinishStepRequest",
+  "Raftoral__FinishStepRequest",
+  "raftoral",
+  sizeof(Raftoral__FinishStepRequest),
+  7,
+  raftoral__finish_step_request__field_descriptors,
+  raftoral__finish_step_request__field_indices_by_name,
+  2,  raftoral__finish_step_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__finish_step_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__finish_step_response__field_descriptors[6] =
+{
+  {
+    "workflow_task",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FinishStepResponse, workflow_task),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "activity_tasks",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Raftoral__FinishStepResponse, n_activity_tasks),
+    offsetof(Raftoral__FinishStepResponse, activity_tasks),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_decided",
+    101,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FinishStepResponse, is_decided),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "event_milliseconds",
+    102,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FinishStepResponse, event_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "history_size_bytes",
+    103,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FinishStepResponse, history_size_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "suggest_continue_as_new",
+    104,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FinishStepResponse, suggest_continue_as_new),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__finish_step_response__field_indices_by_name[] = {
+  1,   /* field[1] = activity_tasks */
+  3,   /* field[3] = event_milliseconds */
+  4,   /* field[4] = history_size_bytes */
+  2,   /* field[2] = is_decided */
+  5,   /* field[5] = suggest_continue_as_new */
+  0,   /* field[0] = workflow_task */
+};
+static const ProtobufCIntRange raftoral__finish_step_response__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 101, 2 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__finish_step_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.FinishStepResponse",
+  "FinishStepResponse",
+  "Raftoral__FinishStepResponse",
+  "raftoral",
+  sizeof(Raftoral__FinishStepResponse),
+  6,
+  raftoral__finish_step_response__field_descriptors,
+  raftoral__finish_step_response__field_indices_by_name,
+  2,  raftoral__finish_step_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__finish_step_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__get_paused_steps_request__field_descriptors[3] =
 {
   {
@@ -1065,14 +1376,16 @@ const ProtobufCMessageDescriptor raftoral__start_batch_answer_response__descript
   (ProtobufCMessageInit) raftoral__start_batch_answer_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor raftoral__step_service__method_descriptors[3] =
+static const ProtobufCMethodDescriptor raftoral__step_service__method_descriptors[4] =
 {
   { "GetPausedSteps", &raftoral__get_paused_steps_request__descriptor, &raftoral__get_paused_steps_response__descriptor },
   { "AnswerStep", &raftoral__answer_step_request__descriptor, &raftoral__answer_step_response__descriptor },
   { "StartBatchAnswer", &raftoral__start_batch_answer_request__descriptor, &raftoral__start_batch_answer_response__descriptor },
+  { "FinishStep", &raftoral__finish_step_request__descriptor, &raftoral__finish_step_response__descriptor },
 };
 const unsigned raftoral__step_service__method_indices_by_name[] = {
   1,        /* AnswerStep */
+  3,        /* FinishStep */
   0,        /* GetPausedSteps */
   2         /* StartBatchAnswer */
 };
@@ -1083,7 +1396,7 @@ const ProtobufCServiceDescriptor raftoral__step_service__descriptor =
   "StepService",
   "Raftoral__StepService",
   "raftoral",
-  3,
+  4,
   raftoral__step_service__method_descriptors,
   raftoral__step_service__method_indices_by_name
 };
@@ -1110,6 +1423,14 @@ void raftoral__step_service__start_batch_answer(ProtobufCService *service,
 {
   assert(service->descriptor == &raftoral__step_service__descriptor);
   service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__step_service__finish_step(ProtobufCService *service,
+                                         const Raftoral__FinishStepRequest *input,
+                                         Raftoral__FinishStepResponse_Closure closure,
+                                         void *closure_data)
+{
+  assert(service->descriptor == &raftoral__step_service__descriptor);
+  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__step_service__init (Raftoral__StepService_Service *service,
                                    Raftoral__StepService_ServiceDestroy destroy)

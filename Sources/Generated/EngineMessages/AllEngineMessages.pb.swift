@@ -86,6 +86,7 @@ package enum AllEngineMessages {
         ForgottenRun.self,
         ChildFunction.self,
         ActivityTarget.self,
+        DecidedStep.self,
         Presence.self,
         HistoryPosition.self,
         ExecutionState.self,

@@ -404,6 +404,7 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case answerStep(ExecutionCommand.AnswerStep)
     case dismissFailure(ExecutionCommand.DismissFailure)
     case announceCode(ExecutionCommand.AnnounceCode)
+    case finishStep(ExecutionCommand.FinishStep)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -511,6 +512,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 500: self = .answerStep(try FieldReader.present(raw.pointee.answer_step, "raftoral.engine.ExecutionCommand.answer_step"))
         case 520: self = .dismissFailure(try FieldReader.present(raw.pointee.dismiss_failure, "raftoral.engine.ExecutionCommand.dismiss_failure"))
         case 540: self = .announceCode(try FieldReader.present(raw.pointee.announce_code, "raftoral.engine.ExecutionCommand.announce_code"))
+        case 580: self = .finishStep(try FieldReader.present(raw.pointee.finish_step, "raftoral.engine.ExecutionCommand.finish_step"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -518,6 +520,7 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .finishStep(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(580, since: mark) }
         case .announceCode(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(540, since: mark) }
         case .dismissFailure(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(520, since: mark) }
         case .answerStep(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(500, since: mark) }
@@ -4505,6 +4508,141 @@ extension ExecutionCommand.EndActivity: ProtobufMapped {
 }
 
 extension ExecutionCommand {
+    /// The result of an attempt, with the workflow task that it causes. The fields are those of raftoral.FinishStepRequest.
+    public struct FinishStep: Equatable, Sendable {
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var token: TaskToken
+            @usableFromInline var identity: String
+            @usableFromInline var result: [UInt8]
+            @usableFromInline var stickyQueue: String
+            @usableFromInline var decisions: Optional<Temporal.RespondWorkflowTaskCompletedRequest>
+            @usableFromInline var functions: [ChildFunction]
+            @usableFromInline var lastEventID: Int64
+            init(token: TaskToken, identity: String, result: [UInt8], stickyQueue: String, decisions: Temporal.RespondWorkflowTaskCompletedRequest?, functions: [ChildFunction], lastEventID: Int64) {
+                self.token = token
+                self.identity = identity
+                self.result = result
+                self.stickyQueue = stickyQueue
+                self.decisions = decisions
+                self.functions = functions
+                self.lastEventID = lastEventID
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var token: TaskToken {
+            _read { yield _fields.token }
+            _modify { _own(); yield &_fields.token }
+        }
+        @inlinable public var identity: String {
+            _read { yield _fields.identity }
+            _modify { _own(); yield &_fields.identity }
+        }
+        @inlinable public var result: [UInt8] {
+            _read { yield _fields.result }
+            _modify { _own(); yield &_fields.result }
+        }
+        @inlinable public var stickyQueue: String {
+            _read { yield _fields.stickyQueue }
+            _modify { _own(); yield &_fields.stickyQueue }
+        }
+        @inlinable public var decisions: Temporal.RespondWorkflowTaskCompletedRequest? {
+            _read { yield _fields.decisions }
+            _modify { _own(); yield &_fields.decisions }
+        }
+        @inlinable public var functions: [ChildFunction] {
+            _read { yield _fields.functions }
+            _modify { _own(); yield &_fields.functions }
+        }
+        @inlinable public var lastEventID: Int64 {
+            _read { yield _fields.lastEventID }
+            _modify { _own(); yield &_fields.lastEventID }
+        }
+
+        public init(token: TaskToken, identity: String = "", result: [UInt8] = [], stickyQueue: String = "", decisions: Temporal.RespondWorkflowTaskCompletedRequest? = nil, functions: [ChildFunction] = [], lastEventID: Int64 = 0) {
+            _fields = Fields(token: token, identity: identity, result: result, stickyQueue: stickyQueue, decisions: decisions, functions: functions, lastEventID: lastEventID)
+        }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(token: _fields.token, identity: _fields.identity, result: _fields.result, stickyQueue: _fields.stickyQueue, decisions: _fields.decisions, functions: _fields.functions, lastEventID: _fields.lastEventID) }
+        public static func == (one: Self, other: Self) -> Bool { FieldWriter.encode { one.write(to: &$0) } == FieldWriter.encode { other.write(to: &$0) } }
+    }
+}
+
+extension ExecutionCommand.FinishStep: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__FinishStep
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__finish_step__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            token: try FieldReader.messageOrBlank(raw.pointee.token),
+            identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.FinishStep.identity"),
+            result: FieldReader.bytes(raw.pointee.result),
+            stickyQueue: try FieldReader.text(raw.pointee.sticky_queue, "raftoral.engine.FinishStep.sticky_queue"),
+            decisions: try FieldReader.message(raw.pointee.decisions),
+            functions: try FieldReader.list(raw.pointee.n_functions, raw.pointee.functions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.FinishStep.functions") },
+            lastEventID: raw.pointee.last_event_id)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.lastEventID != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.lastEventID)) }
+        for element in self.functions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.decisions { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.stickyQueue.isEmpty { writer.text(4, self.stickyQueue) }
+        if !self.result.isEmpty { writer.bytes(3, self.result) }
+        if !self.identity.isEmpty { writer.text(2, self.identity) }
+        do { let mark = writer.count; self.token.write(to: &writer); writer.header(1, since: mark) }
+    }
+}
+
+/// The last workflow task that a FinishStep has completed. A repeated call gets the same response from it.
+public struct DecidedStep: ComparedByEncoding {
+    /// Of the attempt's token.
+    public var fingerprint: UInt64
+    public var milliseconds: Int64
+    public var historyByteCount: Int64
+    public var suggestsContinueAsNew: Bool
+
+    public init(fingerprint: UInt64 = 0, milliseconds: Int64 = 0, historyByteCount: Int64 = 0, suggestsContinueAsNew: Bool = false) {
+        self.fingerprint = fingerprint
+        self.milliseconds = milliseconds
+        self.historyByteCount = historyByteCount
+        self.suggestsContinueAsNew = suggestsContinueAsNew
+    }
+}
+
+extension DecidedStep: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__DecidedStep
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__decided_step__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.DecidedStep" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__decided_step__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            fingerprint: raw.pointee.fingerprint,
+            milliseconds: raw.pointee.milliseconds,
+            historyByteCount: raw.pointee.history_byte_count,
+            suggestsContinueAsNew: raw.pointee.suggests_continue_as_new != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.suggestsContinueAsNew { writer.varint(4, self.suggestsContinueAsNew ? 1 : 0) }
+        if self.historyByteCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.historyByteCount)) }
+        if self.milliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.milliseconds)) }
+        if self.fingerprint != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.fingerprint)) }
+    }
+}
+
+extension ExecutionCommand {
     public struct Heartbeat: Equatable, Sendable {
         public var target: ActivityTarget
         public var details: [UInt8]
@@ -4815,6 +4953,8 @@ public struct ExecutionState: ComparedByEncoding {
     public var sdkFormat: UInt32
     /// Likewise: the last marker that names the awaited signals.
     public var waitMarkerEventID: Int64
+    /// Likewise.
+    public var decidedStep: Optional<DecidedStep>
     /// The last completions from other groups that its chain has taken.
     public var takenDeliveries: [Int64]
     public var standalone: Optional<Standalone>
@@ -4840,7 +4980,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], sdkFormat: UInt32 = 0, waitMarkerEventID: Int64 = 0, takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], sdkFormat: UInt32 = 0, waitMarkerEventID: Int64 = 0, decidedStep: DecidedStep? = nil, takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -4908,6 +5048,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.openSwiftSteps = openSwiftSteps
         self.sdkFormat = sdkFormat
         self.waitMarkerEventID = waitMarkerEventID
+        self.decidedStep = decidedStep
         self.takenDeliveries = takenDeliveries
         self.standalone = standalone
         self.failedActivities = failedActivities
@@ -5024,6 +5165,7 @@ extension ExecutionState: ProtobufMessage {
             openSwiftSteps: try FieldReader.list(raw.pointee.n_open_swift_steps, raw.pointee.open_swift_steps) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.open_swift_steps") },
             sdkFormat: raw.pointee.sdk_format,
             waitMarkerEventID: raw.pointee.wait_marker_event_id,
+            decidedStep: try FieldReader.message(raw.pointee.decided_step),
             takenDeliveries: FieldReader.numbers(raw.pointee.n_taken_deliveries, raw.pointee.taken_deliveries),
             standalone: try Standalone.load(raw),
             failedActivities: try FieldReader.list(raw.pointee.n_failed_activities, raw.pointee.failed_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.failed_activities") },
@@ -5040,6 +5182,7 @@ extension ExecutionState: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.decidedStep { do { let mark = writer.count; value.write(to: &writer); writer.header(580, since: mark) } }
         if self.waitMarkerEventID != 0 { writer.varint(561, UInt64(truncatingIfNeeded: self.waitMarkerEventID)) }
         if self.sdkFormat != 0 { writer.varint(560, UInt64(truncatingIfNeeded: self.sdkFormat)) }
         for element in self.openSwiftSteps.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(541, since: mark) } }

@@ -320,6 +320,8 @@ package enum AllMessages {
         NamespaceClaims.self,
         MembershipRecord.self,
         MembershipState.self,
+        FinishStepRequest.self,
+        FinishStepResponse.self,
         GetPausedStepsRequest.self,
         GetPausedStepsResponse.self,
         PausedStep.self,

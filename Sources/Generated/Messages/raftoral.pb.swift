@@ -4916,13 +4916,16 @@ public struct GetWorkerLimitsResponse: WireMessage {
     public var takesStreams: Bool
     /// A step can choose to pause, and a worker can give an attempt back: docs/internals/formats.md.
     public var pausesSteps: Bool
+    /// StepService.FinishStep is served.
+    public var finishesSteps: Bool
 
-    public init(historyEvents: Int64 = 0, historyBytes: Int64 = 0, payloadBytes: Int64 = 0, takesStreams: Bool = false, pausesSteps: Bool = false) {
+    public init(historyEvents: Int64 = 0, historyBytes: Int64 = 0, payloadBytes: Int64 = 0, takesStreams: Bool = false, pausesSteps: Bool = false, finishesSteps: Bool = false) {
         self.historyEvents = historyEvents
         self.historyBytes = historyBytes
         self.payloadBytes = payloadBytes
         self.takesStreams = takesStreams
         self.pausesSteps = pausesSteps
+        self.finishesSteps = finishesSteps
     }
 }
 
@@ -4945,11 +4948,13 @@ extension GetWorkerLimitsResponse: ProtobufMessage {
             historyBytes: raw.pointee.history_bytes,
             payloadBytes: raw.pointee.payload_bytes,
             takesStreams: raw.pointee.takes_streams != 0,
-            pausesSteps: raw.pointee.pauses_steps != 0)
+            pausesSteps: raw.pointee.pauses_steps != 0,
+            finishesSteps: raw.pointee.finishes_steps != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.finishesSteps { writer.varint(6, self.finishesSteps ? 1 : 0) }
         if self.pausesSteps { writer.varint(5, self.pausesSteps ? 1 : 0) }
         if self.takesStreams { writer.varint(4, self.takesStreams ? 1 : 0) }
         if self.payloadBytes != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.payloadBytes)) }

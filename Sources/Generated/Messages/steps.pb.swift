@@ -7,6 +7,123 @@ import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
 
+/// The fields below 100 are those of Temporal's RespondActivityTaskCompletedRequest.
+public struct FinishStepRequest: WireMessage {
+    public var taskToken: [UInt8]
+    public var result: [UInt8]
+    public var identity: String
+    public var namespace: String
+    /// Of the worker. Unless the run sticks to it, only the result is stored.
+    public var stickyQueue: String
+    /// An encoded RespondWorkflowTaskCompletedRequest, of which the commands and the worker's version count.
+    public var decisions: [UInt8]
+    /// The last event before the result that the decisions assume; 0: there are no decisions.
+    public var lastEventID: Int64
+
+    public init(taskToken: [UInt8] = [], result: [UInt8] = [], identity: String = "", namespace: String = "", stickyQueue: String = "", decisions: [UInt8] = [], lastEventID: Int64 = 0) {
+        self.taskToken = taskToken
+        self.result = result
+        self.identity = identity
+        self.namespace = namespace
+        self.stickyQueue = stickyQueue
+        self.decisions = decisions
+        self.lastEventID = lastEventID
+    }
+}
+
+extension FinishStepRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__FinishStepRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__finish_step_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.FinishStepRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__finish_step_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            taskToken: FieldReader.bytes(raw.pointee.task_token),
+            result: FieldReader.bytes(raw.pointee.result),
+            identity: try FieldReader.text(raw.pointee.identity, "raftoral.FinishStepRequest.identity"),
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.FinishStepRequest.namespace"),
+            stickyQueue: try FieldReader.text(raw.pointee.sticky_queue, "raftoral.FinishStepRequest.sticky_queue"),
+            decisions: FieldReader.bytes(raw.pointee.decisions),
+            lastEventID: raw.pointee.last_event_id)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.lastEventID != 0 { writer.varint(103, UInt64(truncatingIfNeeded: self.lastEventID)) }
+        if !self.decisions.isEmpty { writer.bytes(102, self.decisions) }
+        if !self.stickyQueue.isEmpty { writer.text(101, self.stickyQueue) }
+        if !self.namespace.isEmpty { writer.text(4, self.namespace) }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if !self.result.isEmpty { writer.bytes(2, self.result) }
+        if !self.taskToken.isEmpty { writer.bytes(1, self.taskToken) }
+    }
+}
+
+/// The fields below 100 are those of Temporal's RespondWorkflowTaskCompletedResponse.
+public struct FinishStepResponse: WireMessage {
+    /// Unless `is_decided`: the task that the result has caused, if this worker gets it.
+    public var workflowTask: [UInt8]
+    /// The eager attempts of the decisions.
+    public var activityTasks: [[UInt8]]
+    /// The decisions are stored, and the following fields describe their workflow task.
+    public var isDecided: Bool
+    /// Also the time of the event that has the result.
+    public var eventMilliseconds: Int64
+    public var historySizeBytes: Int64
+    public var suggestContinueAsNew: Bool
+
+    public init(workflowTask: [UInt8] = [], activityTasks: [[UInt8]] = [], isDecided: Bool = false, eventMilliseconds: Int64 = 0, historySizeBytes: Int64 = 0, suggestContinueAsNew: Bool = false) {
+        self.workflowTask = workflowTask
+        self.activityTasks = activityTasks
+        self.isDecided = isDecided
+        self.eventMilliseconds = eventMilliseconds
+        self.historySizeBytes = historySizeBytes
+        self.suggestContinueAsNew = suggestContinueAsNew
+    }
+}
+
+extension FinishStepResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__FinishStepResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__finish_step_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.FinishStepResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__finish_step_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            workflowTask: FieldReader.bytes(raw.pointee.workflow_task),
+            activityTasks: try FieldReader.list(raw.pointee.n_activity_tasks, raw.pointee.activity_tasks) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            isDecided: raw.pointee.is_decided != 0,
+            eventMilliseconds: raw.pointee.event_milliseconds,
+            historySizeBytes: raw.pointee.history_size_bytes,
+            suggestContinueAsNew: raw.pointee.suggest_continue_as_new != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.suggestContinueAsNew { writer.varint(104, self.suggestContinueAsNew ? 1 : 0) }
+        if self.historySizeBytes != 0 { writer.varint(103, UInt64(truncatingIfNeeded: self.historySizeBytes)) }
+        if self.eventMilliseconds != 0 { writer.varint(102, UInt64(truncatingIfNeeded: self.eventMilliseconds)) }
+        if self.isDecided { writer.varint(101, self.isDecided ? 1 : 0) }
+        for element in self.activityTasks.reversed() { writer.bytes(2, element) }
+        if !self.workflowTask.isEmpty { writer.bytes(1, self.workflowTask) }
+    }
+}
+
 public struct GetPausedStepsRequest: WireMessage {
     public var namespace: String
     public var workflowID: String
@@ -395,6 +512,7 @@ public enum StepServicePath {
     public static let getPausedSteps = "/raftoral.StepService/GetPausedSteps"
     public static let answerStep = "/raftoral.StepService/AnswerStep"
     public static let startBatchAnswer = "/raftoral.StepService/StartBatchAnswer"
+    public static let finishStep = "/raftoral.StepService/FinishStep"
 }
 
 extension GetPausedStepsRequest: MethodRequest {
@@ -412,5 +530,11 @@ extension AnswerStepRequest: MethodRequest {
 extension StartBatchAnswerRequest: MethodRequest {
     package typealias Answer = StartBatchAnswerResponse
     package static var methodPath: String { StepServicePath.startBatchAnswer }
+    package var requestedNamespace: String { namespace }
+}
+
+extension FinishStepRequest: MethodRequest {
+    package typealias Answer = FinishStepResponse
+    package static var methodPath: String { StepServicePath.finishStep }
     package var requestedNamespace: String { namespace }
 }

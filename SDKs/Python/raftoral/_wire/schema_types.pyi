@@ -2869,7 +2869,8 @@ class GetWorkerLimitsResponse(_Base):
     payload_bytes: int
     takes_streams: bool
     pauses_steps: bool
-    def __init__(self, *, history_events: int | None = ..., history_bytes: int | None = ..., payload_bytes: int | None = ..., takes_streams: bool | None = ..., pauses_steps: bool | None = ...) -> None: ...
+    finishes_steps: bool
+    def __init__(self, *, history_events: int | None = ..., history_bytes: int | None = ..., payload_bytes: int | None = ..., takes_streams: bool | None = ..., pauses_steps: bool | None = ..., finishes_steps: bool | None = ...) -> None: ...
 
 class ListLimitsRequest(_Base):
     namespace: str
@@ -2919,6 +2920,25 @@ class StuckChild(_Base):
     summary: str
     remedy: str
     def __init__(self, *, run_id: str | None = ..., workflow_id: str | None = ..., reason: int | str | None = ..., summary: str | None = ..., remedy: str | None = ...) -> None: ...
+
+class FinishStepRequest(_Base):
+    task_token: bytes
+    result: bytes
+    identity: str
+    namespace: str
+    sticky_queue: str
+    decisions: bytes
+    last_event_id: int
+    def __init__(self, *, task_token: bytes | None = ..., result: bytes | None = ..., identity: str | None = ..., namespace: str | None = ..., sticky_queue: str | None = ..., decisions: bytes | None = ..., last_event_id: int | None = ...) -> None: ...
+
+class FinishStepResponse(_Base):
+    workflow_task: Final[PollWorkflowTaskQueueResponse]
+    activity_tasks: Final[RepeatedCompositeFieldContainer[PollActivityTaskQueueResponse]]
+    is_decided: bool
+    event_milliseconds: int
+    history_size_bytes: int
+    suggest_continue_as_new: bool
+    def __init__(self, *, workflow_task: PollWorkflowTaskQueueResponse | _Fields | None = ..., activity_tasks: Iterable[PollActivityTaskQueueResponse | _Fields] | None = ..., is_decided: bool | None = ..., event_milliseconds: int | None = ..., history_size_bytes: int | None = ..., suggest_continue_as_new: bool | None = ...) -> None: ...
 
 class GetPausedStepsRequest(_Base):
     namespace: str
@@ -3004,5 +3024,6 @@ CreateRate: Final[Method[CreateRateRequest, CreateRateResponse]]
 GetWorkerLimits: Final[Method[GetWorkerLimitsRequest, GetWorkerLimitsResponse]]
 ListLimits: Final[Method[ListLimitsRequest, ListLimitsResponse]]
 GetWaits: Final[Method[GetWaitsRequest, GetWaitsResponse]]
+FinishStep: Final[Method[FinishStepRequest, FinishStepResponse]]
 GetPausedSteps: Final[Method[GetPausedStepsRequest, GetPausedStepsResponse]]
 AnswerStep: Final[Method[AnswerStepRequest, AnswerStepResponse]]

@@ -2,7 +2,7 @@ import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
-/// The request ids of eager attempts. They name the workflow task whose response carries them.
+/// The request ids of eager attempts. They name the task whose completion has them in its response.
 enum EagerRequestID {
     private static let repeatedPrefix = "repeated-"
 
@@ -20,12 +20,12 @@ enum EagerRequestID {
 // Only a worker knows that the response to its completion is lost. It sends the completion again, and gets the same eager attempts.
 // Their tokens and deadlines stay, because the repetition may also be a delayed copy of a call that has been answered.
 extension ActivityPart {
-    /// The attempts that this completion has begun before, and that may still begin.
-    func redeliver(to completion: ExecutionCommand.CompleteWorkflowTask) -> [TaskToken] {
+    /// The attempts that the call with this token has begun before, and that may still begin.
+    func redeliver(after token: TaskToken, to identity: String) -> [TaskToken] {
         guard run.isRunning, !run.isPaused else { return [] }
-        let (first, repeated) = (EagerRequestID.first(completion.token), EagerRequestID.repeated(completion.token))
+        let (first, repeated) = (EagerRequestID.first(token), EagerRequestID.repeated(token))
         let own = open.filter {
-            ($0.requestID == first || $0.requestID == repeated) && $0.identity.isExactly(completion.request.identity)
+            ($0.requestID == first || $0.requestID == repeated) && $0.identity.isExactly(identity)
         }
         var tokens: [TaskToken] = []
         for activity in own where activity.mayBeRedelivered {

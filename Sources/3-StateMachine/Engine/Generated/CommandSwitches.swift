@@ -97,6 +97,7 @@ extension ExecutionCommand {
         case .answerStep(let command): type(of: command).requiredLevel
         case .dismissFailure(let command): type(of: command).requiredLevel
         case .announceCode(let command): type(of: command).requiredLevel
+        case .finishStep(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -191,6 +192,7 @@ extension ExecutionCommand {
         case .answerStep(let command): command.runTarget
         case .dismissFailure(let command): command.runTarget
         case .announceCode(let command): command.runTarget
+        case .finishStep(let command): command.runTarget
         }
     }
     var needsNamespace: Bool {
@@ -285,6 +287,7 @@ extension ExecutionCommand {
         case .answerStep(let command): command.needsNamespace
         case .dismissFailure(let command): command.needsNamespace
         case .announceCode(let command): command.needsNamespace
+        case .finishStep(let command): command.needsNamespace
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -379,6 +382,7 @@ extension ExecutionCommand {
         case .answerStep(let command): command.receivers(from: run)
         case .dismissFailure(let command): command.receivers(from: run)
         case .announceCode(let command): command.receivers(from: run)
+        case .finishStep(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -473,6 +477,7 @@ extension ExecutionCommand {
         case .answerStep(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .dismissFailure(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .announceCode(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .finishStep(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -567,6 +572,7 @@ extension ExecutionCommand {
         case .answerStep(let command): command.expectedTasks
         case .dismissFailure(let command): command.expectedTasks
         case .announceCode(let command): command.expectedTasks
+        case .finishStep(let command): command.expectedTasks
         }
     }
     package var traits: CommandTraits {
@@ -661,6 +667,7 @@ extension ExecutionCommand {
         case .answerStep(let command): command.traits
         case .dismissFailure(let command): command.traits
         case .announceCode(let command): command.traits
+        case .finishStep(let command): command.traits
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -755,6 +762,7 @@ extension ExecutionCommand {
         case .answerStep(let command): try command.apply(in: engine, &change)
         case .dismissFailure(let command): try command.apply(in: engine, &change)
         case .announceCode(let command): try command.apply(in: engine, &change)
+        case .finishStep(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil, followsTimeGap: Bool = false) -> Self {
@@ -1026,5 +1034,8 @@ extension ExecutionCommand {
     }
     @inlinable package static func announceCode(owner: NodeID = 0, workflows: [RegisteredCode] = []) -> Self {
         .announceCode(.init(owner: owner, workflows: workflows))
+    }
+    @inlinable package static func finishStep(token: TaskToken, identity: String = "", result: [UInt8] = [], stickyQueue: String = "", decisions: Temporal.RespondWorkflowTaskCompletedRequest? = nil, functions: [ChildFunction] = [], lastEventID: Int64 = 0) -> Self {
+        .finishStep(.init(token: token, identity: identity, result: result, stickyQueue: stickyQueue, decisions: decisions, functions: functions, lastEventID: lastEventID))
     }
 }

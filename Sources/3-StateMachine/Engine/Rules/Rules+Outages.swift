@@ -28,4 +28,6 @@ extension Rules {
     package var findsForgottenChildren: Bool { isLevel10 }
     /// A repeated completion gets its eager attempts again. Before: they timed out without having run.
     var redeliversEagerAttempts: Bool { isLevel10 }
+    /// One entry can store a result and the decisions after it. Before: the call was refused.
+    package var finishesSteps: Bool { isLevel10 }
 }

@@ -5,7 +5,7 @@ import RaftoralTemporalMessages
 extension Execution { package var workflowTask: WorkflowTaskPart { WorkflowTaskPart(run: self) } }
 
 /// A workflow task says "the history has grown, decide what is next". A run has one at most.
-/// - State: `workflowTask`, `sticky`, `nextAttempt`, `previousStartedEventID`, `spoiltTaskCount`, `queriedIndex`.
+/// - State: `workflowTask`, `sticky`, `nextAttempt`, `previousStartedEventID`, `spoiltTaskCount`, `queriedIndex`, `decidedStep`.
 package struct WorkflowTaskPart: RunPart {
     package let run: Execution
 
@@ -250,11 +250,12 @@ package struct WorkflowTaskPart: RunPart {
 
     // MARK: - Completion
 
+    /// - Parameter called: the token by which the worker would repeat its call, if that is not the task's own.
     func complete(
-        _ completion: ExecutionCommand.CompleteWorkflowTask, _ change: inout Change
+        _ completion: ExecutionCommand.CompleteWorkflowTask, calledWith called: TaskToken? = nil, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         if change.rules.redeliversEagerAttempts, pending?.startedIndex != completion.token.startedIndex {
-            let activities = run.activities.redeliver(to: completion)
+            let activities = run.activities.redeliver(after: completion.token, to: completion.request.identity)
             if !activities.isEmpty { return .completed(next: nil, activities: activities) }
         }
         let task = try startedTask(completion.token)
@@ -316,7 +317,7 @@ package struct WorkflowTaskPart: RunPart {
         if hasNews || request.forceCreateNewWorkflowTask { schedule(&change) }
         if run.updates.areWaiting { schedule(&change, isSpeculative: true) }
         let activities = run.activities.startEagerly(
-            outcome.eagerActivities, after: completion.token, identity: request.identity, &change)
+            outcome.eagerActivities, after: called ?? completion.token, identity: request.identity, &change)
         let next = startNext(for: request, &change)
         if isExtended { didExtend(task, by: request, delivered) }
         return .completed(next: next, activities: activities)
@@ -351,10 +352,10 @@ package struct WorkflowTaskPart: RunPart {
     }
 
     /// Hands the first task to the client that starts the run.
-    func startEagerly(identity: String, _ change: inout Change) -> TaskToken? {
+    func startEagerly(identity: String, requestID: String? = nil, _ change: inout Change) -> TaskToken? {
         guard run.state.workflowTask != nil else { return nil }
         change.withdraw(.workflowTaskQueued(run.id.index))
-        return handOut(identity: identity, requestID: "\(change.index)", change)
+        return handOut(identity: identity, requestID: requestID ?? "\(change.index)", change)
     }
 
     /// The worker has the run at hand, and gets the next task with the answer.

@@ -109,5 +109,6 @@ extension Shards {
         locate(Temporal.DeleteWorkflowExecutionRequest.self) { $0.workflowExecution?.workflowID }
         locate(GetPausedStepsRequest.self) { $0.workflowID }
         locate(AnswerStepRequest.self) { $0.workflowID }
+        locateTask(FinishStepRequest.self)
     }
 }

@@ -27,7 +27,7 @@ struct QuotaCalls {
             GetWorkerLimitsResponse(
                 historyEvents: limits.eventCount, historyBytes: limits.historyByteCount,
                 payloadBytes: limits.payloadByteCount, takesStreams: workflows.engine.rules.hasStreams,
-                pausesSteps: workflows.engine.rules.pausesSteps))
+                pausesSteps: workflows.engine.rules.pausesSteps, finishesSteps: workflows.engine.rules.finishesSteps))
     }
 
     func getUsage(_ call: any ServiceCall, _ request: GetNamespaceUsageRequest) {

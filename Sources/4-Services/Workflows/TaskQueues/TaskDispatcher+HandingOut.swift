@@ -104,6 +104,20 @@ extension TaskDispatcher {
             if routing(of: key) == nil { return existingQueue(key)?.hasTasks(moreUrgentThan: priority.level) == true }
             return versions(of: key).contains { $0.hasTasks(moreUrgentThan: priority.level) }
         }
+        func inTurn(_ asked: Temporal.RespondWorkflowTaskCompletedRequest, of run: Execution)
+            -> Temporal.RespondWorkflowTaskCompletedRequest
+        {
+            var request = asked
+            for place in asked.commands.indices {
+                guard case .scheduleActivityTaskCommandAttributes(var activity) = asked.commands[place].attributes,
+                    activity.requestEagerExecution,
+                    overtakes(activity.taskQueue, .activity, run.priority(activity.priority))
+                else { continue }
+                activity.requestEagerExecution = false
+                request.commands[place].attributes = .scheduleActivityTaskCommandAttributes(activity)
+            }
+            return request
+        }
         switch command {
         case .start(var start) where start.request.requestEagerExecution:
             guard overtakes(start.request.taskQueue, .workflow, TaskPriority(start.request.priority)) else {
@@ -115,15 +129,13 @@ extension TaskDispatcher {
             guard completion.request.commands.contains(where: \.asksForEagerActivity),
                 let run = engine.run(completion.token.run)
             else { return command }
-            for (place, asked) in completion.request.commands.enumerated() {
-                guard case .scheduleActivityTaskCommandAttributes(var activity) = asked.attributes,
-                    activity.requestEagerExecution,
-                    overtakes(activity.taskQueue, .activity, run.priority(activity.priority))
-                else { continue }
-                activity.requestEagerExecution = false
-                completion.request.commands[place].attributes = .scheduleActivityTaskCommandAttributes(activity)
-            }
+            completion.request = inTurn(completion.request, of: run)
             return .completeWorkflowTask(completion)
+        case .finishStep(var finish):
+            guard let run = engine.run(finish.token.run) else { return command }
+            if overtakes(run.request.taskQueue, .workflow, run.priority()) { finish.stickyQueue = "" }
+            finish.decisions = finish.stickyQueue.isEmpty ? nil : finish.decisions.map { inTurn($0, of: run) }
+            return .finishStep(finish)
         default: return command
         }
     }

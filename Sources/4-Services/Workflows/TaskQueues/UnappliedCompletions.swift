@@ -1,15 +1,15 @@
 import RaftoralBase
+import RaftoralProtobuf
 import RaftoralRouter
-import RaftoralTemporalMessages
 
-/// The completions with eager activities that this node has proposed. If its disk hangs, the others commit them, and it cannot respond.
+/// The completions that this node has proposed, and whose responses carry tasks. If its disk hangs, the others commit them, and it cannot respond.
 /// Temporal's workers would give up before they try another node. So this node repeats their calls at the leader.
 struct UnappliedCompletions {
     private static let patienceMilliseconds: UInt64 = 1_000
 
     private struct Completion {
         let call: any ServiceCall
-        let request: Temporal.RespondWorkflowTaskCompletedRequest
+        let request: any MethodRequest
         let since: Nanoseconds
         var askedLeader = NodeID.none
     }
@@ -20,7 +20,7 @@ struct UnappliedCompletions {
     var isEmpty: Bool { completions.isEmpty }
 
     mutating func add(
-        _ call: any ServiceCall, _ request: Temporal.RespondWorkflowTaskCompletedRequest, now: Nanoseconds
+        _ call: any ServiceCall, _ request: any MethodRequest, now: Nanoseconds
     ) -> UInt64 {
         lastNumber += 1
         completions[lastNumber] = Completion(call: call, request: request, since: now)

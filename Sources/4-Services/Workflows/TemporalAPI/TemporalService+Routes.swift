@@ -17,6 +17,7 @@ extension TemporalService {
         serve(report: Self.heartbeat, on: router)
         serve(Self.heartbeatByID, on: router)
         serve(report: Self.complete, on: router)
+        serve(report: Self.finishStep, on: router)
         serve(Self.completeByID, on: router)
         serve(report: Self.fail, on: router)
         serve(Self.failByID, on: router)

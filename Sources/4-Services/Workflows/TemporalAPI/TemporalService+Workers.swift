@@ -64,19 +64,7 @@ extension TemporalService {
         guard let token = token(request.taskToken, call) else { return }
         reportTaskTime(of: token.run, request)
         var completion = request
-        completion.taskToken = []
-        completion.namespace = ""
-        for place in request.commands.indices where request.commands[place].hasLongDurations {
-            completion.commands[place].shortenDurations()
-        }
-        // If this response were lost and the worker gave up, no retry would replace the eager attempt.
-        for place in request.commands.indices {
-            guard case .scheduleActivityTaskCommandAttributes(var activity) = completion.commands[place].attributes,
-                activity.requestEagerExecution, activity.retryPolicy?.maximumAttempts == 1
-            else { continue }
-            activity.requestEagerExecution = false
-            completion.commands[place].attributes = .scheduleActivityTaskCommandAttributes(activity)
-        }
+        completion.prepareForLog()
         let command = ExecutionCommand.CompleteWorkflowTask(
             token: token, request: completion, functions: functions(startedBy: completion.commands, call))
         let isEager = completion.commands.contains { $0.asksForEagerActivity }
@@ -261,6 +249,22 @@ extension TemporalService {
             dispatcher.propose(command(newest), in: namespace, by: principal) { second in
                 if case .success(.refused(.notFound)) = second { completion(first) } else { completion(second) }
             }
+        }
+    }
+}
+
+extension Temporal.RespondWorkflowTaskCompletedRequest {
+    mutating func prepareForLog() {
+        taskToken = []
+        namespace = ""
+        for place in commands.indices {
+            if commands[place].hasLongDurations { commands[place].shortenDurations() }
+            // If the response were lost and the worker gave up, no retry would replace the eager attempt.
+            guard case .scheduleActivityTaskCommandAttributes(var activity) = commands[place].attributes,
+                activity.requestEagerExecution, activity.retryPolicy?.maximumAttempts == 1
+            else { continue }
+            activity.requestEagerExecution = false
+            commands[place].attributes = .scheduleActivityTaskCommandAttributes(activity)
         }
     }
 }

@@ -119,6 +119,8 @@ typedef struct Raftoral__Engine__StartActivity Raftoral__Engine__StartActivity;
 typedef struct Raftoral__Engine__ReturnActivity Raftoral__Engine__ReturnActivity;
 typedef struct Raftoral__Engine__ActivityTarget Raftoral__Engine__ActivityTarget;
 typedef struct Raftoral__Engine__EndActivity Raftoral__Engine__EndActivity;
+typedef struct Raftoral__Engine__FinishStep Raftoral__Engine__FinishStep;
+typedef struct Raftoral__Engine__DecidedStep Raftoral__Engine__DecidedStep;
 typedef struct Raftoral__Engine__Heartbeat Raftoral__Engine__Heartbeat;
 typedef struct Raftoral__Engine__AdvanceExecution Raftoral__Engine__AdvanceExecution;
 typedef struct Raftoral__Engine__Presence Raftoral__Engine__Presence;
@@ -343,7 +345,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_SET_GATE = 406,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANSWER_STEP = 500,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DISMISS_FAILURE = 520,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANNOUNCE_CODE = 540
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANNOUNCE_CODE = 540,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_FINISH_STEP = 580
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -629,6 +632,7 @@ struct  Raftoral__Engine__ExecutionCommand
     Raftoral__Engine__AnswerStep *answer_step;
     Raftoral__Engine__DismissFailure *dismiss_failure;
     Raftoral__Engine__AnnounceCode *announce_code;
+    Raftoral__Engine__FinishStep *finish_step;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -2684,6 +2688,45 @@ struct  Raftoral__Engine__EndActivity
     , NULL, (char *)protobuf_c_empty_string, RAFTORAL__ENGINE__ACTIVITY_OUTCOME__ACTIVITY_OUTCOME_COMPLETED, {0,NULL}, {0,NULL} }
 
 
+/*
+ * The result of an attempt, with the workflow task that it causes. The fields are those of raftoral.FinishStepRequest.
+ */
+struct  Raftoral__Engine__FinishStep
+{
+  ProtobufCMessage base;
+  Raftoral__Engine__TaskToken *token;
+  char *identity;
+  ProtobufCBinaryData result;
+  char *sticky_queue;
+  Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest *decisions;
+  size_t n_functions;
+  Raftoral__Engine__ChildFunction **functions;
+  int64_t last_event_id;
+};
+#define RAFTORAL__ENGINE__FINISH_STEP__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__finish_step__descriptor) \
+    , NULL, (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0 }
+
+
+/*
+ * The last workflow task that a FinishStep has completed. A repeated call gets the same response from it.
+ */
+struct  Raftoral__Engine__DecidedStep
+{
+  ProtobufCMessage base;
+  /*
+   * of the attempt's token
+   */
+  uint64_t fingerprint;
+  int64_t milliseconds;
+  int64_t history_byte_count;
+  protobuf_c_boolean suggests_continue_as_new;
+};
+#define RAFTORAL__ENGINE__DECIDED_STEP__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__decided_step__descriptor) \
+    , 0, 0, 0, 0 }
+
+
 struct  Raftoral__Engine__Heartbeat
 {
   ProtobufCMessage base;
@@ -3045,6 +3088,10 @@ struct  Raftoral__Engine__ExecutionState
    */
   int64_t wait_marker_event_id;
   /*
+   * likewise
+   */
+  Raftoral__Engine__DecidedStep *decided_step;
+  /*
    * the last completions from other groups that its chain has taken
    */
   size_t n_taken_deliveries;
@@ -3112,7 +3159,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -5700,6 +5747,44 @@ Raftoral__Engine__EndActivity *
 void   raftoral__engine__end_activity__free_unpacked
                      (Raftoral__Engine__EndActivity *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__FinishStep methods */
+void   raftoral__engine__finish_step__init
+                     (Raftoral__Engine__FinishStep         *message);
+size_t raftoral__engine__finish_step__get_packed_size
+                     (const Raftoral__Engine__FinishStep   *message);
+size_t raftoral__engine__finish_step__pack
+                     (const Raftoral__Engine__FinishStep   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__finish_step__pack_to_buffer
+                     (const Raftoral__Engine__FinishStep   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__FinishStep *
+       raftoral__engine__finish_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__finish_step__free_unpacked
+                     (Raftoral__Engine__FinishStep *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__DecidedStep methods */
+void   raftoral__engine__decided_step__init
+                     (Raftoral__Engine__DecidedStep         *message);
+size_t raftoral__engine__decided_step__get_packed_size
+                     (const Raftoral__Engine__DecidedStep   *message);
+size_t raftoral__engine__decided_step__pack
+                     (const Raftoral__Engine__DecidedStep   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__decided_step__pack_to_buffer
+                     (const Raftoral__Engine__DecidedStep   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__DecidedStep *
+       raftoral__engine__decided_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__decided_step__free_unpacked
+                     (Raftoral__Engine__DecidedStep *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Heartbeat methods */
 void   raftoral__engine__heartbeat__init
                      (Raftoral__Engine__Heartbeat         *message);
@@ -6713,6 +6798,12 @@ typedef void (*Raftoral__Engine__ActivityTarget_Closure)
 typedef void (*Raftoral__Engine__EndActivity_Closure)
                  (const Raftoral__Engine__EndActivity *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__FinishStep_Closure)
+                 (const Raftoral__Engine__FinishStep *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__DecidedStep_Closure)
+                 (const Raftoral__Engine__DecidedStep *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__Heartbeat_Closure)
                  (const Raftoral__Engine__Heartbeat *message,
                   void *closure_data);
@@ -6936,6 +7027,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__start_activity__descri
 extern const ProtobufCMessageDescriptor raftoral__engine__return_activity__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__activity_target__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__end_activity__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__finish_step__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__decided_step__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__heartbeat__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__advance_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__presence__descriptor;

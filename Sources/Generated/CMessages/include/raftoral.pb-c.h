@@ -2735,10 +2735,14 @@ struct  Raftoral__GetWorkerLimitsResponse
    * a step can choose to pause, and a worker can give an attempt back: docs/internals/formats.md
    */
   protobuf_c_boolean pauses_steps;
+  /*
+   * StepService.FinishStep is served
+   */
+  protobuf_c_boolean finishes_steps;
 };
 #define RAFTORAL__GET_WORKER_LIMITS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_worker_limits_response__descriptor) \
-    , 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0 }
 
 
 struct  Raftoral__GetNamespaceUsageRequest

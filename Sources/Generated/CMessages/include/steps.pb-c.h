@@ -15,6 +15,8 @@ PROTOBUF_C__BEGIN_DECLS
 #endif
 
 
+typedef struct Raftoral__FinishStepRequest Raftoral__FinishStepRequest;
+typedef struct Raftoral__FinishStepResponse Raftoral__FinishStepResponse;
 typedef struct Raftoral__GetPausedStepsRequest Raftoral__GetPausedStepsRequest;
 typedef struct Raftoral__GetPausedStepsResponse Raftoral__GetPausedStepsResponse;
 typedef struct Raftoral__PausedStep Raftoral__PausedStep;
@@ -30,6 +32,65 @@ typedef struct Raftoral__StartBatchAnswerResponse Raftoral__StartBatchAnswerResp
 
 
 /* --- messages --- */
+
+/*
+ * The fields below 100 are those of Temporal's RespondActivityTaskCompletedRequest.
+ */
+struct  Raftoral__FinishStepRequest
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData task_token;
+  ProtobufCBinaryData result;
+  char *identity;
+  char *namespace_;
+  /*
+   * of the worker. Unless the run sticks to it, only the result is stored
+   */
+  char *sticky_queue;
+  /*
+   * An encoded RespondWorkflowTaskCompletedRequest, of which the commands and the worker's version count.
+   */
+  ProtobufCBinaryData decisions;
+  /*
+   * the last event before the result that the decisions assume; 0: there are no decisions
+   */
+  int64_t last_event_id;
+};
+#define RAFTORAL__FINISH_STEP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__finish_step_request__descriptor) \
+    , {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0 }
+
+
+/*
+ * The fields below 100 are those of Temporal's RespondWorkflowTaskCompletedResponse.
+ */
+struct  Raftoral__FinishStepResponse
+{
+  ProtobufCMessage base;
+  /*
+   * unless `is_decided`: the task that the result has caused, if this worker gets it
+   */
+  ProtobufCBinaryData workflow_task;
+  /*
+   * the eager attempts of the decisions
+   */
+  size_t n_activity_tasks;
+  ProtobufCBinaryData *activity_tasks;
+  /*
+   * the decisions are stored, and the following fields describe their workflow task
+   */
+  protobuf_c_boolean is_decided;
+  /*
+   * also the time of the event that has the result
+   */
+  int64_t event_milliseconds;
+  int64_t history_size_bytes;
+  protobuf_c_boolean suggest_continue_as_new;
+};
+#define RAFTORAL__FINISH_STEP_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__finish_step_response__descriptor) \
+    , {0,NULL}, 0,NULL, 0, 0, 0, 0 }
+
 
 struct  Raftoral__GetPausedStepsRequest
 {
@@ -214,6 +275,44 @@ struct  Raftoral__StartBatchAnswerResponse
      }
 
 
+/* Raftoral__FinishStepRequest methods */
+void   raftoral__finish_step_request__init
+                     (Raftoral__FinishStepRequest         *message);
+size_t raftoral__finish_step_request__get_packed_size
+                     (const Raftoral__FinishStepRequest   *message);
+size_t raftoral__finish_step_request__pack
+                     (const Raftoral__FinishStepRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__finish_step_request__pack_to_buffer
+                     (const Raftoral__FinishStepRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__FinishStepRequest *
+       raftoral__finish_step_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__finish_step_request__free_unpacked
+                     (Raftoral__FinishStepRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__FinishStepResponse methods */
+void   raftoral__finish_step_response__init
+                     (Raftoral__FinishStepResponse         *message);
+size_t raftoral__finish_step_response__get_packed_size
+                     (const Raftoral__FinishStepResponse   *message);
+size_t raftoral__finish_step_response__pack
+                     (const Raftoral__FinishStepResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__finish_step_response__pack_to_buffer
+                     (const Raftoral__FinishStepResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__FinishStepResponse *
+       raftoral__finish_step_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__finish_step_response__free_unpacked
+                     (Raftoral__FinishStepResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__GetPausedStepsRequest methods */
 void   raftoral__get_paused_steps_request__init
                      (Raftoral__GetPausedStepsRequest         *message);
@@ -371,6 +470,12 @@ void   raftoral__start_batch_answer_response__free_unpacked
                       ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
+typedef void (*Raftoral__FinishStepRequest_Closure)
+                 (const Raftoral__FinishStepRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__FinishStepResponse_Closure)
+                 (const Raftoral__FinishStepResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__GetPausedStepsRequest_Closure)
                  (const Raftoral__GetPausedStepsRequest *message,
                   void *closure_data);
@@ -417,6 +522,10 @@ struct Raftoral__StepService_Service
                              const Raftoral__StartBatchAnswerRequest *input,
                              Raftoral__StartBatchAnswerResponse_Closure closure,
                              void *closure_data);
+  void (*finish_step)(Raftoral__StepService_Service *service,
+                      const Raftoral__FinishStepRequest *input,
+                      Raftoral__FinishStepResponse_Closure closure,
+                      void *closure_data);
 };
 typedef void (*Raftoral__StepService_ServiceDestroy)(Raftoral__StepService_Service *);
 void raftoral__step_service__init (Raftoral__StepService_Service *service,
@@ -427,7 +536,8 @@ void raftoral__step_service__init (Raftoral__StepService_Service *service,
     { RAFTORAL__STEP_SERVICE__BASE_INIT,\
       function_prefix__ ## get_paused_steps,\
       function_prefix__ ## answer_step,\
-      function_prefix__ ## start_batch_answer  }
+      function_prefix__ ## start_batch_answer,\
+      function_prefix__ ## finish_step  }
 void raftoral__step_service__get_paused_steps(ProtobufCService *service,
                                               const Raftoral__GetPausedStepsRequest *input,
                                               Raftoral__GetPausedStepsResponse_Closure closure,
@@ -440,9 +550,15 @@ void raftoral__step_service__start_batch_answer(ProtobufCService *service,
                                                 const Raftoral__StartBatchAnswerRequest *input,
                                                 Raftoral__StartBatchAnswerResponse_Closure closure,
                                                 void *closure_data);
+void raftoral__step_service__finish_step(ProtobufCService *service,
+                                         const Raftoral__FinishStepRequest *input,
+                                         Raftoral__FinishStepResponse_Closure closure,
+                                         void *closure_data);
 
 /* --- descriptors --- */
 
+extern const ProtobufCMessageDescriptor raftoral__finish_step_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__finish_step_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_paused_steps_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_paused_steps_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__paused_step__descriptor;

@@ -1,0 +1,57 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralProtobuf
+import RaftoralRouter
+import RaftoralTemporalMessages
+
+// `StepService.FinishStep`, which joins two calls of Temporal's API for the workers of our SDKs.
+extension TemporalService {
+    private static let decisionsCheck = PublicCall.checks[Temporal.RespondWorkflowTaskCompletedRequest.methodPath]
+
+    func finishStep(_ call: any ServiceCall, _ request: FinishStepRequest) {
+        guard let token = ownToken(request.taskToken) else { return translate(request, call, for: finishStep) }
+        let decisions = decisions(of: request)
+        let command = ExecutionCommand.FinishStep(
+            token: token, identity: request.identity, result: request.result, stickyQueue: request.stickyQueue,
+            decisions: decisions, functions: functions(startedBy: decisions?.commands ?? [], call),
+            lastEventID: request.lastEventID)
+        let number = dispatcher.completions.add(call, request, now: dispatcher.now)
+        dispatcher.propose(.finishStep(command), in: namespace, by: call.principal) {
+            dispatcher.completions.remove(number)
+            if let result = succeeded($0, of: token, call) { call.respond(response(toFinished: result, call)) }
+        }
+    }
+
+    /// Nil also for decisions that are malformed, or need more than this call offers. The worker then makes them again in a workflow task.
+    private func decisions(of request: FinishStepRequest) -> Temporal.RespondWorkflowTaskCompletedRequest? {
+        guard request.lastEventID > 0,
+            request.decisions.withUnsafeBytes({ Self.decisionsCheck?.refusal(of: $0) }) == nil,
+            var decisions = try? Temporal.RespondWorkflowTaskCompletedRequest(decoding: request.decisions),
+            decisions.messages.isEmpty, !decisions.forceCreateNewWorkflowTask,
+            decisions.commands.allSatisfy({ $0.zoneName == nil })
+        else { return nil }
+        decisions.prepareForLog()
+        return decisions
+    }
+
+    /// The tasks are handed out already: a worker that has gone gives them back.
+    private func response(toFinished result: ExecutionResult, _ call: any ServiceCall) -> FinishStepResponse {
+        switch result {
+        case .decided(let step, let activities):
+            if call.isCancelled { for token in activities { dispatcher.returns.requeue(activity: token) } }
+            return FinishStepResponse(
+                activityTasks: activities.compactMap { engine.run($0.run)?.activities.taskAnswer($0)?.encoded() },
+                isDecided: true, eventMilliseconds: step.milliseconds, historySizeBytes: step.historyByteCount,
+                suggestContinueAsNew: step.suggestsContinueAsNew)
+        case .task(let token):
+            if call.isCancelled { dispatcher.returns.requeue(workflowTask: token) }
+            return FinishStepResponse(
+                workflowTask: dispatcher.workflowTaskAnswer(token, hasCache: true)?.encoded() ?? [])
+        default: return FinishStepResponse()
+        }
+    }
+}
+
+extension FinishStepRequest: TaskReport {}

@@ -60,6 +60,32 @@ app.function("holds", async (ctx, size, count = 1) => {
 
 app.function("waits", (ctx, size) => ctx.receive("go").then(() => ctx.step("make", () => "x".repeat(size))));
 
+const listens = app.function("listens", async (ctx) => {
+  ctx.onUpdate("poke", (given) => given.length);
+  try {
+    return [(await ctx.receive("text")).length, (await ctx.receive("text")).length];
+  } catch {
+    return "caught";
+  }
+});
+
+app.function("tells", (ctx, id, size, isClient) => {
+  const text = "x".repeat(size);
+  return isClient ? ctx.step("tell", () => listens.handle(id).signal("text", text)) : ctx.send(id, "text", text);
+});
+
+app.function("gives", async (_, size, fails) => {
+  if (fails) throw new Failed("declined", { details: ["x".repeat(size)] });
+  return "x".repeat(size);
+});
+
+app.function("asks", (ctx, queue, size, fails) =>
+  ctx.child(app.remote("gives", { queue }), size, fails).then(
+    (text) => text.length,
+    (error) => error.details?.map((one) => one.length) ?? "caught",
+  ),
+);
+
 const shout = app.function("shout", async (_, text) => text.toUpperCase());
 app.function("maps", async (ctx, size) => {
   const items = [..."abc"].map((letter) => letter.repeat(size));

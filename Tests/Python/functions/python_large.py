@@ -87,6 +87,38 @@ async def waits(ctx, size):
 
 
 @app.function
+async def listens(ctx):
+    ctx.on_update("poke", lambda given: len(given))
+    try:
+        return [len(await ctx.receive("text")), len(await ctx.receive("text"))]
+    except Exception:  # noqa: BLE001
+        return "caught"
+
+
+@app.function
+async def tells(ctx, id, size, is_client):
+    async def tell():
+        await listens.handle(id).signal("text", "x" * size)
+
+    await (ctx.step(tell) if is_client else ctx.send(id, "text", "x" * size))
+
+
+@app.function
+async def gives(ctx, size, fails):
+    return decline("x" * size) if fails else "x" * size
+
+
+@app.function
+async def asks(ctx, queue, size, fails):
+    try:
+        return len(await ctx.child(app.remote("gives", queue=queue), size, fails))
+    except raftoral.RunFailed as error:
+        return list(map(len, error.details))
+    except Exception:  # noqa: BLE001
+        return "caught"
+
+
+@app.function
 async def shout(ctx, text):
     return text.upper()
 

@@ -15,6 +15,7 @@ from .._wire import values
 from .._wire.channel import PASSING_CODES, Channel
 from .._wire.link import RARE_PING_SECONDS
 from .._wire.pool import Method, Request, Response
+from .._wire.readers import offload_readable
 from .._wire.references import OBJECT_BYTE_COUNT_MAX
 from .._wire.settings import Settings
 
@@ -169,7 +170,7 @@ class Client:
         if self.channel.transfers.is_large(request):
             # All repetitions of the call share one upload.
             self.check_caller()
-            await self.channel.transfers.offload(request, self.settings.timeout)
+            await offload_readable(self.channel, request, self.settings.timeout)
         was_ended = False
         while True:
             try:

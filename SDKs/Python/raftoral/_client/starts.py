@@ -32,7 +32,7 @@ def pack_input(function: Target, args: Sequence[object], kwargs: dict[str, Any])
 
 
 def _write_header(client: Client, function: Target, header: pb.Header, *contents: pb.Payloads) -> None:
-    if is_own(function) and (function._app._is_strict or any(map(has_notes, contents))):
+    if is_own(function) and (function._app._is_strict or client.settings.store or any(map(has_notes, contents))):
         values.put(None, header.fields[FORMAT_HEADER])
     if client.settings.is_tracing:
         from opentelemetry import propagate

@@ -123,7 +123,7 @@ def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: d
     key = child_key(run, function, args, kwargs)
     current_task(run).drop_undos()
     keys_name = run.next_id(f"keys {function.name} {options.get('id', '')} {digest(function._parameters, args, kwargs, packed)}")
-    header = run.header_for(keys_name, not function._is_remote and (function._app._is_strict or has_notes(packed)))
+    header = run.header_for(keys_name, not function._is_remote and (function._app._is_strict or run.has_store or has_notes(packed)))
     child = Child(run, run.next_id(f"child {function.name}"), function.name)
     # The parent's own id would grow with each generation, and repeats after continue-as-new.
     child.workflow_id = options.get("id") or f"{function.name}-{run.key(child.id)}"

@@ -45,6 +45,7 @@ class Run(RunState):
     latest_time = 0.0
     # The id by which its parent knows it, also after a reset.
     first_run_id = ""
+    parent: pb.WorkflowExecution | None = None
     is_cancel_requested = False
     # The last event that it has read, apart from those of a workflow task that the server may discard.
     read_id = 0
@@ -87,6 +88,9 @@ class Run(RunState):
     def start(self, started: pb.WorkflowExecutionStartedEventAttributes, make_context: Callable[["Run"], object]) -> None:
         self.original_id, self.queue = started.original_execution_run_id, started.task_queue.name
         self.first_run_id = self.original_id
+        if self.has_store and started.HasField("parent_workflow_execution"):
+            # A part of a message would keep the whole history in memory.
+            self.parent = pb.WorkflowExecution.FromString(started.parent_workflow_execution.SerializeToString())
         if started.HasField("search_attributes"):
             self.flow_key = stored_key(started.search_attributes)
         if fields := started.header.fields:
@@ -224,7 +228,8 @@ class Run(RunState):
         step_count = sum(use.number for use in self.step_ids.last.values())
         unread = self.signals.unread()
         needs_format_2 = self.function._app._is_strict or has_notes(arguments) or any(has_notes(one) for _, one in unread)
-        header = self.header_for(f"next {step_count} {digest}", needs_format_2)
+        # A reference that is on its way to this run may reach the next one.
+        header = self.header_for(f"next {step_count} {digest}", needs_format_2 or self.has_store)
         if unread:
             carried = values.pack([name for name, _ in unread])
             carried.payloads.extend((packed if packed.payloads else values.pack(None)).payloads[0] for _, packed in unread)

@@ -16,6 +16,7 @@ from .link import UNSENT, Link, Peers
 from .pace import POLL_METHODS, SLOW_SECONDS, UNPACED_METHODS, Pace
 from .pool import Method, Request, Response
 from .references import REFERENCE_ENCODING
+from .readers import offload_readable
 from .settings import Settings
 from .statuses import refuses_size
 from .transfers import Transfers
@@ -297,7 +298,7 @@ class Channel:
     async def encode(self, message: M) -> M:
         """Applies the store and the codec."""
         if self.settings.store:
-            await self.transfers.offload(message, self.settings.timeout)
+            await offload_readable(self, message, self.settings.timeout)
         return await self.encode_inline(message)
 
     async def encode_inline(self, message: M) -> M:

@@ -4,7 +4,7 @@ import asyncio
 import concurrent.futures
 import math
 import threading
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import Any, TypeVar
 
 from google.protobuf.message import Message
@@ -80,11 +80,15 @@ class Transfers:
         """The bytes that stay in one message. The rest of the limit is for what a codec adds."""
         return self.payload_byte_count_max * 3 // 4
 
-    def is_large(self, message: Message) -> bool:
-        return self.store is not None and message.ByteSize() > min(INLINE_BYTE_COUNT_MAX, self.room)
+    @property
+    def inline_byte_count_max(self) -> int:
+        return min(INLINE_BYTE_COUNT_MAX, self.room)
 
-    async def offload(self, message: Message, patience: float, done: Transferred | None = None) -> None:
-        """Replaces its large values by references, each once its object is durable."""
+    def is_large(self, message: Message) -> bool:
+        return self.store is not None and message.ByteSize() > self.inline_byte_count_max
+
+    async def offload(self, message: Message, patience: float, done: Transferred | None = None, kept: Sequence[pb.Payload] = ()) -> None:
+        """Replaces its large values other than `kept` by references, each once its object is durable."""
         # The readers of a stream need no store.
         is_batch = isinstance(message, pb.RecordActivityTaskHeartbeatRequest) or getattr(message, "signal_name", "") == STREAM_SIGNAL
         if is_batch or not self.store:
@@ -93,7 +97,10 @@ class Transfers:
         # `ByteSize` would serialize them, too.
         pairs = [(one, one.SerializeToString(deterministic=True)) for one in payloads_of(message, boxes, "movable")]
         total, large = sum(len(data) for _, data in pairs), []
+        kept_ids = set(map(id, kept))
         for payload, data in sorted(pairs, key=lambda pair: -len(pair[1])):
+            if id(payload) in kept_ids:
+                continue
             if (size := len(data)) > OBJECT_BYTE_COUNT_MAX:
                 values.check_size(payload, "a value", OBJECT_BYTE_COUNT_MAX)
             if size > INLINE_BYTE_COUNT_MAX or total > self.room and size > _REFERENCE_BYTE_COUNT:

@@ -12,6 +12,7 @@ from google.protobuf.message import Message
 from .._client.client import Client
 from .._errors import UsageError, log
 from .._wire import schema as pb
+from .._wire.readers import offload_readable
 from .._wire.survey import survey
 from .._wire.transfers import Transferred
 
@@ -98,6 +99,6 @@ class LargeValues:
             except Exception as error:  # noqa: BLE001
                 log.warning("the run %r rejects an update or a query: %s", workflow_id, error)
 
-    async def offload(self, workflow_id: str, message: Message) -> None:
+    async def offload(self, workflow_id: str, message: Message, parent: pb.WorkflowExecution | None = None) -> None:
         with self.keeping(workflow_id) as done:
-            await self.client.channel.transfers.offload(message, PATIENCE_SECONDS, done)
+            await offload_readable(self.client.channel, message, PATIENCE_SECONDS, done, parent)

@@ -203,7 +203,7 @@ class WorkflowTask:
         run = self.entry.run
         # A worker of release 0.5 may take over a run of format 1, and cannot read references.
         if run.has_store and run.rules.format > 1:
-            await self.runs.large.offload(run.workflow_id, completion)
+            await self.runs.large.offload(run.workflow_id, completion, run.parent)
         return await self.encode(completion) if self.worker.client.settings.codec or run.has_store else completion
 
     async def encode(self, completion: Completion) -> Completion:

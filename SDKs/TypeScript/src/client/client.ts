@@ -15,6 +15,7 @@ import {
 import { convert } from "../wire/codec";
 import { RARE_PING_MILLISECONDS } from "../wire/peers";
 import { decode, encode, type Init } from "../wire/protobuf";
+import { offloadReadable } from "../wire/readers";
 import { OBJECT_BYTE_COUNT_MAX } from "../wire/references";
 import {
   EventType,
@@ -175,7 +176,7 @@ export class Client {
 
   private offload(name: MethodName, data: Buffer, signal?: AbortSignal): Promise<Buffer> {
     const effort = { patience: this.settings.timeout, check: () => signal?.throwIfAborted() };
-    return this.channel.transfers.offload(`${name}Request`, data, effort);
+    return offloadReadable(this, `${name}Request`, data, effort);
   }
 
   /** Leaves references as they are. */

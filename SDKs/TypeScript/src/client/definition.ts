@@ -110,7 +110,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     if (delay) request.workflowStartDelay = duration(delay);
     if (client.settings.tracing) request.header = traceHeader(client.settings.tracing);
     const message = signal && (await packSignal(rules, client, ...signal));
-    if (this.body && (rules.isStrict || hasNotes(input) || (message && hasNotes(message[1])))) {
+    if (this.body && (rules.isStrict || client.settings.store || hasNotes(input) || (message && hasNotes(message[1])))) {
       request.header = { fields: { ...request.header?.fields, [FORMAT_HEADER]: put(undefined) } };
     }
     if (message) return this.startWithSignal(client, id, { ...request, signalName: message[0], signalInput: message[1] });

@@ -35,6 +35,7 @@ export class Run extends RunState {
   private maps?: MapState;
   /** The id by which its parent knows it, also after a reset. */
   firstRunId = "";
+  parent?: api.WorkflowExecution;
   /** The arguments of the next run. */
   continuation?: api.Payloads;
   nextKey?: string;
@@ -55,6 +56,7 @@ export class Run extends RunState {
     const isOwn = isFresh && (started.continuedExecutionRunId || started.parentInitiatedEventId);
     this.originalId = isOwn && keys ? String(take(keys)) : started.originalExecutionRunId;
     this.firstRunId = started.originalExecutionRunId;
+    if (started.parentWorkflowExecution.workflowId) this.parent = started.parentWorkflowExecution;
     this.name = started.workflowType.name;
     this.queue = started.taskQueue.name;
     this.flowKey = storedKey(started.searchAttributes);
@@ -181,9 +183,9 @@ export class Run extends RunState {
     return { fields: { ...this.header?.fields, [KEYS_HEADER]: put(uuid5(this.originalId, name)) } };
   }
 
-  /** Keeps a new run of the app's own function from workers that would misread it, or would not be strict. */
+  /** Keeps a new run of the app's own function from workers that would misread it or a later reference, or would not be strict. */
   markFormat({ fields }: api.Header, input: api.Payloads): void {
-    if (this.host.app.isStrict || hasNotes(input)) fields[FORMAT_HEADER] = put(true);
+    if (this.host.app.isStrict || this.hasStore || hasNotes(input)) fields[FORMAT_HEADER] = put(true);
   }
 
   private nextRun(input: api.Payloads): Init<api.Command> {

@@ -76,25 +76,36 @@ export class Transfers {
   constructor(private readonly settings: { store?: Store; codec?: Codec; logger: Logger }) {}
 
   /** The bytes that stay in one message. The rest of the limit is for what a codec adds. */
-  private get room(): number {
+  get room(): number {
     return (this.payloadByteCountMax * 3) / 4;
   }
 
-  isLarge(data: Buffer): boolean {
-    return this.settings.store !== undefined && data.length > Math.min(INLINE_BYTE_COUNT_MAX, this.room);
+  get inlineByteCountMax(): number {
+    return Math.min(INLINE_BYTE_COUNT_MAX, this.room);
   }
 
-  /** Replaces the large values of an encoded message by references, each once its object is durable. */
-  async offload(name: keyof Messages, data: Buffer, effort: Effort): Promise<Buffer> {
+  isLarge(data: Buffer): boolean {
+    return this.settings.store !== undefined && data.length > this.inlineByteCountMax;
+  }
+
+  /** Replaces the large values of an encoded message by references, each once its object is durable. `keep` exempts some. */
+  async offload(
+    name: keyof Messages,
+    data: Buffer,
+    effort: Effort,
+    keep?: (message: unknown) => Promise<Payload[]>,
+  ): Promise<Buffer> {
     if (!this.isLarge(data)) return data;
     const message = decode(name, data);
     // The readers of a stream need no store.
     if (name === "RecordActivityTaskHeartbeatRequest" || (message as unknown as Fields).signalName === STREAM_SIGNAL) return data;
     const repacks: (() => void)[] = [];
     const sized = [...payloadsOf(name, message, repacks, "movable")].map((one) => ({ one, size: sizeOf({ payloads: [one] }) }));
+    const kept = new Set(await keep?.(message));
     const large: Payload[] = [];
     let total = sized.reduce((sum, { size }) => sum + size, 0);
     for (const { one, size } of sized.sort((a, b) => b.size - a.size)) {
+      if (kept.has(one)) continue;
       if (size <= (total > this.room ? REFERENCE_BYTE_COUNT : INLINE_BYTE_COUNT_MAX)) break;
       checkSize(size, "a value", OBJECT_BYTE_COUNT_MAX);
       total -= size - REFERENCE_BYTE_COUNT;

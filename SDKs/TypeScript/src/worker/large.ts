@@ -8,7 +8,8 @@ import type { Run } from "../replay/run";
 import { Budget } from "../wire/budget";
 import { payloadsOf } from "../wire/codec";
 import { decode, encode } from "../wire/protobuf";
-import type { HistoryEvent, Messages, PollWorkflowTaskQueueResponse } from "../wire/schema";
+import { offloadReadable } from "../wire/readers";
+import type { HistoryEvent, Messages, PollWorkflowTaskQueueResponse, WorkflowExecution } from "../wire/schema";
 import { survey } from "../wire/survey";
 import { Transferred } from "../wire/transfers";
 import { checkSize, sizeOf } from "../wire/values";
@@ -103,7 +104,7 @@ export class LargeValues {
     const { client } = this;
     const name = "RespondWorkflowTaskCompletedRequest";
     // A worker of release 0.5 may take over a run of format 1, and cannot read references.
-    const rest = run.rules.format > 1 ? await this.offload(run.workflowId, name, whole) : whole;
+    const rest = run.rules.format > 1 ? await this.offload(run.workflowId, name, whole, run.parent) : whole;
     const data = await client.seal("RespondWorkflowTaskCompleted", rest, true);
     // The server would fail the run for what has stayed and is too large.
     const completion = decode(name, data);
@@ -113,7 +114,7 @@ export class LargeValues {
     return data;
   }
 
-  offload(workflowId: string, name: keyof Messages, data: Buffer): Promise<Buffer> {
-    return this.keeping(workflowId, (effort) => this.client.channel.transfers.offload(name, data, effort));
+  offload(workflowId: string, name: keyof Messages, data: Buffer, parent?: WorkflowExecution): Promise<Buffer> {
+    return this.keeping(workflowId, (effort) => offloadReadable(this.client, name, data, effort, parent));
   }
 }

@@ -1,0 +1,82 @@
+"""The code on a worker of 0.5.0 never meets a payload that it cannot read."""
+
+import pytest
+import raftoral
+
+from functions.sites import Site, failure, needs_raftoral, result
+
+pytestmark = needs_raftoral
+with_release = pytest.mark.parametrize("packages", ["daaa9716"], indirect=True)
+# Both would go to the store, and the cluster takes only the first.
+FITTING, EXCESSIVE = 200_000, 2_200_000
+REFUSAL = "began with release 0.5"
+
+
+@pytest.fixture
+def new(processes, address, language, tmp_path):
+    with Site(processes, address, language, program="large", lease=120, store=tmp_path) as site:
+        site.configure({"store": tmp_path})
+        site.worker()
+        yield site
+
+
+@pytest.fixture
+def old(processes, address, language, tmp_path):
+    """Only its client is of today, and has the store."""
+    with Site(processes, address, language, program="large", lease=120) as site:
+        site.configure({"store": tmp_path})
+        yield site
+
+
+@with_release
+def test_values_for_an_older_run_stay_in_its_history_or_are_refused(old, new, packages):
+    early = old.start("listens", signal=("text", "x" * FITTING))
+    early.signal("text", "x" * FITTING)
+    old.worker(packages=packages)
+    assert result(early) == [FITTING, FITTING]
+
+    run = old.start("listens")
+    assert run.update("poke", "x" * FITTING) == FITTING
+    for send in run.signal, run.update, lambda *signal: old.start("listens", id=run.id, signal=signal):
+        with pytest.raises(raftoral.UsageError, match=REFUSAL):
+            send("text", "x" * EXCESSIVE)
+    assert REFUSAL in failure(new.start("tells", run.id, EXCESSIVE, True)).message
+    assert REFUSAL in new.stall(new.start("tells", run.id, EXCESSIVE, False)).message
+    for is_client in True, False:
+        new.result("tells", run.id, FITTING, is_client)
+    assert result(run) == [FITTING, FITTING]
+
+    assert [old.result("asks", new.queue, FITTING, fails) for fails in (False, True)] == [FITTING, [FITTING]]
+    [started] = old.await_events(old.start("asks", new.queue, EXCESSIVE, False), "child_workflow_execution_started")
+    assert REFUSAL in new.stall(new.start("gives", id=started.workflow_execution.workflow_id)).message
+
+
+@with_release
+def test_an_older_worker_stalls_on_new_inputs_before_any_code_runs(old, packages):
+    app = raftoral.App(old.queue, lease=120)
+
+    @app.function
+    async def echo(ctx, *, text): ...
+
+    old.worker(packages=packages)
+    assert "raftoral/reference" in old.stall(old.start("echo", "x" * FITTING)).message
+    assert "raftoral/map" in old.stall(old.start("raftoral/map")).message
+    with app.connect_blocking(old.address) as client:
+        assert "raftoral/keywords" in old.stall(client.start(echo, text="x")).message
+
+
+def test_newer_runs_get_references_and_are_kept_from_older_workers(new):
+    for is_client in True, False:
+        run = new.start("listens", signal=("text", "x" * EXCESSIVE))
+        assert "raftoral-format-2" in new.events(run, "workflow_execution_started")[0].header.fields
+        new.result("tells", run.id, EXCESSIVE, is_client)
+        assert result(run) == [EXCESSIVE, EXCESSIVE]
+    assert new.result("asks", new.queue, EXCESSIVE, False) == EXCESSIVE
+    assert failure(new.start("tells", run.id, EXCESSIVE, False)).type == "NotDelivered"
+
+
+def test_a_batch_is_kept_from_older_workers_without_a_store_too(processes, address, language):
+    with Site(processes, address, language, program="large", lease=120) as site:
+        site.worker()
+        [batch] = site.await_events(site.start("maps", 1), "start_child_workflow_execution_initiated")
+        assert "raftoral-format-2" in batch.header.fields

@@ -7,7 +7,7 @@ const { App, Failed } = require("raftoral");
 const { decode, encode } = require("../../SDKs/TypeScript/dist/wire/protobuf");
 
 const OPTIONS = JSON.parse(process.argv[2]);
-const app = new App(OPTIONS.queue, { lease: 1000 * OPTIONS.lease, ...(OPTIONS.strict && { strict: true }) });
+const app = new App(OPTIONS.queue, { lease: 1000 * OPTIONS.lease || undefined, ...(OPTIONS.strict && { strict: true }) });
 const write = (what) => appendFileSync("ledger", `${JSON.stringify({ what })}\n`);
 
 const SEALED = Buffer.from("binary/sealed");
@@ -46,7 +46,7 @@ const tour = app.function("tour", async (ctx, text, isContinued) => {
 
 app.function("holds", async (ctx, size, count = 1) => {
   const make = () => write("make") ?? "x".repeat(size);
-  const lease = 1000 * Math.max(20, OPTIONS.lease);
+  const lease = OPTIONS.lease ? 1000 * Math.max(20, OPTIONS.lease) : undefined;
   let total = 0;
   ctx.onUpdate("poke", (given) => given.length);
   try {

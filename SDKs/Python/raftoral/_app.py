@@ -26,6 +26,7 @@ from ._wire import values
 from ._wire.attributes import Attributes, pack_attributes
 from ._wire.flow_keys import key_attribute, key_text
 from ._wire.messages import Duration, duration, seconds
+from ._wire.references import STORE_LEASE_SECONDS
 from ._wire.rules import Rules
 from ._wire.settings import ConnectOptions, Settings, check_names
 from ._wire.stored.annotations import signature
@@ -142,6 +143,7 @@ class App:
     """The functions of one task queue. All processes that serve a queue must have the same functions.
 
     `build` pins each run to the build that began it. After `lease`, another worker takes over from one that has died.
+    Its default is 10 s, and 60 s once the app has connected with a `store`.
 
     `on_max_attempts` says what a step does that has used up its attempts, unless it has that option itself: "pause" waits for an
     operator, and "fail" raises `StepFailed`. With None, the namespace decides. Serving raises `UsageError` if the app chooses to
@@ -157,10 +159,12 @@ class App:
         queue: str,
         *,
         build: str | None = None,
-        lease: Duration = 10,
+        lease: Duration | None = None,
         on_max_attempts: Literal["pause", "fail"] | None = None,
         strict: bool = False,
     ) -> None:
+        self._has_default_lease = lease is None
+        lease = 10 if lease is None else lease
         if not queue or not 1 <= seconds(lease) <= 120:
             raise ValueError("an app needs the name of a queue, and a lease from 1 to 120 s")
         check_choice(on_max_attempts)
@@ -295,6 +299,8 @@ class App:
 
     @contextlib.asynccontextmanager
     async def _open(self, client: Client) -> AsyncIterator[Client]:
+        if client.settings.store and self._has_default_lease:
+            self._lease = STORE_LEASE_SECONDS
         self._clients.append(client)
         _blocks.set((*_blocks.get(), (self, client)))
         # Steps begin in the channel's context.

@@ -11,6 +11,7 @@ import { checkRuntime } from "./replay/runtime";
 import type { Carried } from "./stored";
 import type { Connection, Context, DurableFunction, Signal, Stored } from "./types";
 import { milliseconds } from "./wire/durations";
+import { STORE_LEASE_MILLISECONDS } from "./wire/references";
 import { CONNECT_OPTIONS, checkNames, Settings } from "./wire/settings";
 import { LazyWorker } from "./worker/lazy";
 import { SERVE_OPTIONS, Worker } from "./worker/worker";
@@ -37,7 +38,9 @@ export class App {
   /** @internal */
   readonly isStrict: boolean;
   /** @internal */
-  readonly lease: number;
+  lease: number;
+  /** @internal */
+  private readonly hasDefaultLease: boolean;
   /** @internal */
   readonly onMaxAttempts: StepOptions["onMaxAttempts"];
   /** @internal */
@@ -53,6 +56,7 @@ export class App {
 
   /**
    * `build` pins each run to the build that began it. After `lease`, another worker takes over from one that has died.
+   * Its default is 10 s, and 60 s once the app has connected with a `store`.
    *
    * `onMaxAttempts` is the default for the app's steps. Without it, the namespace decides. `serve` throws `UsageError` if the
    * app chooses to pause, and the server cannot.
@@ -72,6 +76,7 @@ export class App {
     this.clients = new Clients(queue, this.isStrict);
     this.limits = new Limits(queue);
     this.build = options.build;
+    this.hasDefaultLease = options.lease === undefined;
     this.lease = milliseconds(options.lease ?? "10s");
     if (!queue || this.lease < 1_000 || this.lease > 120_000) {
       throw new UsageError('an app needs the name of a queue, and a lease from "1s" to "2m"');
@@ -163,6 +168,7 @@ export class App {
 
   /** @internal */
   async open(client: Client, worker?: Worker, isLazy = false): Promise<Connection> {
+    if (client.settings.store && this.hasDefaultLease) this.lease = STORE_LEASE_MILLISECONDS;
     const add = this.clients.announce(client);
     if (worker) this.workers.add(worker);
     const disconnect = (): void => {

@@ -12,7 +12,7 @@ import raftoral
 from functions.sealing import Sealing
 
 OPTIONS = json.loads(sys.argv[1])
-app = raftoral.App(OPTIONS["queue"], lease=OPTIONS["lease"], **({"strict": True} if OPTIONS.get("strict") else {}))
+app = raftoral.App(OPTIONS["queue"], **{name: OPTIONS[name] for name in ("lease", "strict") if OPTIONS.get(name)})
 
 
 def write(what):
@@ -72,8 +72,9 @@ async def tour(ctx, text, is_continued=False):
 @app.function
 async def holds(ctx, size, count=1):
     ctx.on_update("poke", lambda given: len(given))
+    calls = ctx.options(lease=max(20, OPTIONS["lease"])) if OPTIONS["lease"] else ctx
     try:
-        texts = [await ctx.options(lease=max(20, OPTIONS["lease"])).step(make, size) for _ in range(count)]
+        texts = [await calls.step(make, size) for _ in range(count)]
         await ctx.receive("go")
     except Exception:  # noqa: BLE001
         return "caught"

@@ -161,6 +161,15 @@ def test_a_worker_that_stops_during_an_outage_of_the_store_pauses_the_step(site)
     assert worker.wait() == 0
 
 
+def test_a_store_lengthens_the_default_lease_of_steps_and_workflow_tasks(site, store):
+    site.configure({"store": store}, lease=None)
+    site.worker()
+    [step] = site.await_events(site.start("holds", 1), "activity_task_scheduled")
+    [child] = site.await_events(run := site.start("delegates", ""), "start_child_workflow_execution_initiated")
+    [start] = site.events(run, "workflow_execution_started")
+    assert [step.heartbeat_timeout.seconds, child.workflow_task_timeout.seconds, start.workflow_task_timeout.seconds] == [60] * 3
+
+
 def test_transfers_may_outlast_their_workflow_task(site, store):
     site.configure({"store": store}, lease=2, sealed=True)
     site.worker(delay=2.5)
@@ -208,8 +217,7 @@ def test_a_history_beyond_its_limit_stalls_until_that_is_raised(site, store):
 @long
 @needs_raftoral
 def test_values_of_100_mb_work_and_those_beyond_the_limit_pause_their_step(site, store):
-    # On a busy machine, this much JSON takes longer than the usual lease.
-    site.configure({"store": store}, lease=120)
+    site.configure({"store": store}, lease=None)  # The default.
     site.worker()
     text = "0123456789" * 10_000_000
     is_equal = site.result("echo", text) == text

@@ -86,6 +86,11 @@ app.function("asks", (ctx, queue, size, fails) =>
   ),
 );
 
+app.function("scans", async (ctx, size) => {
+  const { file } = await ctx.step("scan", () => ({ file: Buffer.alloc(size, 200) }));
+  return { file, isBuffer: Buffer.isBuffer(file) };
+});
+
 const shout = app.function("shout", async (_, text) => text.toUpperCase());
 app.function("maps", async (ctx, size) => {
   const items = [..."abc"].map((letter) => letter.repeat(size));

@@ -78,6 +78,14 @@ def test_only_large_values_and_long_lists_leave_the_history(site, store):
     assert json.loads(raftoral.Payload.FromString(data).data) == TEXT
 
 
+@pytest.mark.parametrize("language", ["typescript"])
+def test_a_long_buffer_within_a_value_is_not_stored_as_numbers(site, store):
+    site.configure({"store": store}, lease=None)
+    site.worker()
+    is_equal = site.result("scans", size := (4 << 20) + 1) == {"file": bytes([200]) * size, "isBuffer": True}
+    assert is_equal and max(path.stat().st_size for path in objects(store).values()) < 1.4 * size
+
+
 def test_a_run_stalls_until_its_object_and_the_store_are_back(site, store):
     site.configure({"store": store}, lease=2, cache=0)
     worker = site.worker()

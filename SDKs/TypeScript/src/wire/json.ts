@@ -4,11 +4,13 @@ import { types } from "node:util";
 
 export type Path = (string | number)[];
 /** Histories hold these kinds, and Python's SDK shares them. */
-export type Form = [path: Path, kind: "Buffer" | "Uint8Array" | "bigint" | "number" | "-0" | "undefined" | "Date"];
+export type Form = [path: Path, kind: "Buffer" | "LongBuffer" | "Uint8Array" | "bigint" | "number" | "-0" | "undefined" | "Date"];
 export type Entries = Record<string | number, unknown>;
 
 // A deeper value takes the slow path, which finds cycles.
 const PLAIN_DEPTH_MAX = 32;
+// `Buffer.toJSON` makes a number of each byte. Beyond these bytes in one value, that would exhaust the lease or the heap.
+const LISTED_BYTE_COUNT_MAX = 4 << 20;
 const LONG_INTEGER = /(?:^|[\s:,[])-?\d{16}/;
 
 export function pathText(path: Path): string {
@@ -33,7 +35,7 @@ export function isPlain(value: unknown, depth = 0): boolean {
   return isBare && items.every((item) => isPlain(item, depth + 1));
 }
 
-/** Writes the same text as `JSON.stringify`, wherever that has one. */
+/** Writes the same text as `JSON.stringify`, wherever that has one, except for long Buffers. */
 export class Writer {
   readonly forms: Form[] = [];
   /** After an error, it leads to the cause. */
@@ -41,13 +43,16 @@ export class Writer {
   /** The first part that does not come back as its type says. */
   loss?: string;
   private readonly open = new Set<unknown>();
+  private bufferByteCount = 0;
 
   constructor(private readonly keepsDates = false) {}
 
   write(given: unknown): string | undefined {
     if (types.isUint8Array(given)) {
-      if (Buffer.isBuffer(given)) return this.form("Buffer", JSON.stringify(given));
-      return this.form("Uint8Array", JSON.stringify({ base64: Buffer.from(given).toString("base64") }));
+      const isBuffer = Buffer.isBuffer(given);
+      if (isBuffer) this.bufferByteCount += given.length;
+      if (isBuffer && this.bufferByteCount <= LISTED_BYTE_COUNT_MAX) return this.form("Buffer", JSON.stringify(given));
+      return this.form(isBuffer ? "LongBuffer" : "Uint8Array", JSON.stringify({ base64: Buffer.from(given).toString("base64") }));
     }
     if (types.isDate(given)) {
       if (Number.isNaN(given.getTime())) this.lose("is an invalid Date, and comes back as null");
@@ -151,10 +156,11 @@ function parseExactly(text: string): unknown {
 function restored(data: unknown, kind: Form[1]): unknown {
   switch (kind) {
     case "Buffer":
+    case "LongBuffer":
     case "Uint8Array": {
       const { base64, data: numbers } = data as { base64: unknown; data: unknown };
       const bytes = Array.isArray(numbers) ? numbers : Buffer.from(String(base64), "base64");
-      return kind === "Buffer" ? ownBuffer(bytes) : new Uint8Array(bytes);
+      return kind === "Uint8Array" ? new Uint8Array(bytes) : ownBuffer(bytes);
     }
     case "bigint":
       return BigInt(String(data));

@@ -97,7 +97,7 @@ def exceeds_format_1(noted: bytes) -> bool:
     """Whether the value has a part that no writer of format 1 takes. TypeScript's takes a `Buffer`, and writes it alike."""
     try:
         notes = json.loads(noted)
-        return any("shapes" in notes or kind in ("number", "Uint8Array") for _, kind in notes["forms"])
+        return any("shapes" in notes or kind in ("number", "LongBuffer", "Uint8Array") for _, kind in notes["forms"])
     except (ValueError, TypeError, KeyError, RecursionError):
         return False
 
@@ -113,7 +113,7 @@ def _with_forms(data: Any, forms: list[Any]) -> Any:
             holder[key] = float(holder[key])
         elif kind == "-0":
             holder[key] = -0.0
-        elif kind in ("Buffer", "Uint8Array"):
+        elif kind in ("Buffer", "LongBuffer", "Uint8Array"):
             holder[key] = bytes(holder[key]["data"]) if "data" in holder[key] else ENCODINGS[BINARY](holder[key])
     return top[0]
 

@@ -217,6 +217,26 @@ final class ResetTests: XCTestCase {
         guard case .refused(.precondition) = result else { return XCTFail("\(result)") }
     }
 
+    func test_aSecondResetDoesNotStartAChildThatTheFirstHasTakenOver() {
+        bench.start()
+        bench.complete(bench.take(), .startChild("a"), .startChild("b"))
+        bench.complete(bench.take())
+        XCTAssertNil(bench.machine.run(workflowID: "b"))
+        var request = Temporal.ResetWorkflowExecutionRequest(
+            workflowExecution: bench.run.execution, workflowTaskFinishEventID: 10)
+        reset(to: 10)
+        bench.pass(0)
+        let child = bench.run("b").execution
+        bench.complete(bench.take("b"), .done)
+        let result = bench.apply(.reset(.init(runID: "second", request: request)))
+        guard case .refused(.precondition) = result else { return XCTFail("\(result)") }
+        request.workflowExecution = bench.run.execution
+        bench.apply(.reset(.init(runID: "third", request: request)))
+        bench.pass(0)
+        XCTAssertEqual(bench.run.state.runID, "third")
+        XCTAssertEqual(bench.run("b").execution, child)
+    }
+
     func test_aLaterRunThatAResetTerminatesClosesItsChildren() {
         bench.start()
         let first = bench.run.execution

@@ -50,6 +50,22 @@ extension OutboxPart {
 
     func pass(toReset next: ResetRun, _ change: borrowing Change) throws(ExecutionRejection) {
         if change.rules.ordersMessagesOfRuns { try requireOrder(inReset: next) }
+        if change.rules.resetsSendMessagesOnce { try requireOwnMessages(inReset: next) }
+    }
+
+    /// An earlier reset of this run has taken its undelivered messages. Only that reset's run knows whether they have arrived.
+    private func requireOwnMessages(inReset next: ResetRun) throws(ExecutionRejection) {
+        guard !run.state.resetRunID.isEmpty, !next.state.outbox.isEmpty else { return }
+        var unknown = Set(next.state.outbox.map(\.initiatedEventID))
+        unknown.subtract(messages.map(\.initiatedEventID) + remote.map(\.message.initiatedEventID))
+        unknown.subtract(lateAnswers.compactMap(\.answeredMessage))
+        for id in 1...run.history.count {
+            if let answered = run.history[id]?.answeredMessage { unknown.remove(answered) }
+        }
+        guard let first = unknown.min() else { return }
+        throw .precondition(
+            "an earlier reset of this run of workflow '\(run.request.workflowID)' may have sent the child or message of event \(first), "
+                + "and this one would send it again: reset the newest run instead")
     }
 }
 

@@ -20,3 +20,9 @@ extension Rules {
     /// and a failed Swift step records which steps had begun. Before: they began anew, also if the workflow had cancelled them.
     package var resumesSteps: Bool { isLevel9 }
 }
+
+// Level 10.
+extension Rules {
+    /// A run cannot be reset to after a message that an earlier reset has taken from it. Before: the message was sent again.
+    var resetsSendMessagesOnce: Bool { isLevel10 }
+}

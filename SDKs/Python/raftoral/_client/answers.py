@@ -4,6 +4,7 @@ import re
 
 from .._errors import CallError, UsageError
 from .._wire import schema as pb
+from .._wire.values import ANSWER_NOTE, NOTES_KEY
 from .client import Client
 from .runs import stored_events
 from .writes import REPEAT, Write
@@ -34,6 +35,8 @@ class Pause:
         await self._send(answer, None)
 
     async def complete(self, result: pb.Payloads) -> None:
+        if (metadata := result.payloads[0].metadata)["encoding"].startswith(b"binary/"):
+            metadata[NOTES_KEY] = b"{%b}" % ANSWER_NOTE
         # A `StepResult` is no payload to the codec, so the value passes that within another request.
         carrier = pb.SignalWorkflowExecutionRequest(namespace=self.client.settings.namespace, workflow_execution=self.execution, input=result)
         [encoded] = (await self.client.channel.encode(carrier)).input.payloads

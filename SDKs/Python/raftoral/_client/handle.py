@@ -109,10 +109,7 @@ class Handle(Generic[R_co]):
         await (await self._pause(pause)).retry_or_fail("retry", even_if_acted)
 
     async def complete_step(self, pause: str, result: object) -> None:
-        """Like `retry_step`, but the function gets `result` from the step.
-
-        A result of the wrong type stalls the run. `None` is not checked, and passes any type hint.
-        """
+        """Like `retry_step`, but the function gets `result` from the step. A result of the wrong type stalls the run."""
         packed = self._rules.pack_all([result], "the result of a step")
         await (await self._pause(pause)).complete(packed)
 

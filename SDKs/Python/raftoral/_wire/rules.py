@@ -67,6 +67,12 @@ def _readable(source: Any, what: str) -> Hint:
     raise UsageError(f"{what} cannot be stored and read as {hint}: {remedy}")
 
 
+def _check_answer(value: object, source: Any, what: str) -> None:
+    hint = _readable(source, what)
+    if not (hint.admits_any or value in hint.literals or any(one.admits(type(value)) for one in hint.bare_members)):
+        raise Unfit(f"{what} does not fit its type hint: the step was completed with {type(value).__name__}, but returns {hint}")
+
+
 class Rules:
     def __init__(self, format: int, is_strict: bool) -> None:
         self.format, self.is_strict = format, is_strict
@@ -148,6 +154,8 @@ class Rules:
         if self.format == 1 and NOTES_KEY in metadata and notes.exceeds_format_1(metadata[NOTES_KEY]):
             return FORMAT_2.take(payload, hint, what)
         if self.format == 1 or not metadata.get("encoding", b"").startswith(b"json/"):
+            if is_step and values.ANSWER_NOTE in metadata.get(NOTES_KEY, b""):
+                _check_answer(values.take(payload), hint, what)
             return values.take(payload, hint)
         noted = b""
         if len(metadata) > 1:

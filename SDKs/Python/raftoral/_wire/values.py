@@ -22,6 +22,8 @@ HAS_PYDANTIC = importlib.util.find_spec("pydantic") is not None
 NOTES_KEY = "raftoral-notes"
 # The notes as a codec has encoded them.
 SEALED_NOTES_KEY = "raftoral-sealed-notes"
+# Marks None or bytes that answer a paused step. Unlike those that its body returns, they must fit its type hint.
+ANSWER_NOTE = b'"answer":true'
 PIN_MARKER = "raftoral/value"
 # The encoding of a last payload, which names the keyword arguments before it. No value has it, and no codec changes it.
 KEYWORDS_ENCODING = b"raftoral/keywords"

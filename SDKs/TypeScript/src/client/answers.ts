@@ -3,9 +3,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { ignore, UsageError } from "../errors";
 import { decode } from "../wire/protobuf";
-import { FORMAT_2 } from "../wire/rules";
+import { FORMAT_2, withNotes } from "../wire/rules";
 import type * as api from "../wire/schema";
 import { checkNames } from "../wire/settings";
+import { encodingOf } from "../wire/values";
 import { type Client, codeOf } from "./client";
 import { checkReader, storedEvents } from "./runs";
 import { REPEAT, Write } from "./writes";
@@ -52,9 +53,10 @@ export class Pause {
   async complete(result: api.Payloads): Promise<void> {
     const { client, execution } = this;
     await checkReader(client, execution.workflowId, result);
+    const payloads = result.payloads.map((one) => (encodingOf(one) === "json/plain" ? one : withNotes(one, { answer: true })));
     // A `StepResult` is no payload to the codec, so the value passes that within another request.
     const carrier = "SignalWorkflowExecution";
-    const data = await client.seal(carrier, client.encode(carrier, { workflowExecution: execution, input: result }));
+    const data = await client.seal(carrier, client.encode(carrier, { workflowExecution: execution, input: { payloads } }));
     try {
       await this.send("complete", decode(`${carrier}Request`, data).input.payloads[0]);
     } catch (error) {

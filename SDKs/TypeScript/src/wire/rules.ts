@@ -42,6 +42,8 @@ interface Notes {
   forms?: Form[];
   /** The result of a step did not fit the schema of the very code that has made it. */
   unfit?: boolean;
+  /** `undefined` or bytes answer a paused step. Only then does Python compare them with its type hint. */
+  answer?: boolean;
 }
 
 export function notesOf(payload?: Payload): Notes {

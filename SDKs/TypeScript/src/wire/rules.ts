@@ -56,7 +56,8 @@ export function newFormOf(payload: Payload): Form | undefined {
   try {
     const notes = notesOf(payload);
     // Only Python writes shapes, and its bytes are not those of `Buffer.toJSON`.
-    const isBytes = (kind: Form[1]): boolean => kind === "Uint8Array" || (kind === "Buffer" && "shapes" in notes);
+    const isBytes = (kind: Form[1]): boolean =>
+      kind === "Uint8Array" || kind === "LongBuffer" || (kind === "Buffer" && "shapes" in notes);
     return notes.forms?.find(([path, kind]) => kind === "bigint" || kind === "number" || (isBytes(kind) && path.length > 0));
   } catch {
     return undefined;

@@ -3,6 +3,7 @@
 With "raftoral.django" in `INSTALLED_APPS`, `manage.py raftoral_worker shop.functions.app` runs a worker.
 """
 
+import copy
 import uuid
 from typing import Any, ParamSpec
 
@@ -10,6 +11,7 @@ from django.db import transaction
 
 from .._app import App, Function
 from .._client.blocking import BlockingClient
+from .._client.functions import rules_of
 from .._client.starts import pack_input, start
 from .._wire.settings import ConnectOptions
 from ._settings import options_for
@@ -35,15 +37,19 @@ def client(app: App) -> BlockingClient:
 def start_on_commit(function: Function[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> str:
     """Starts a run once the default database commits, or at once outside a transaction. Returns the run's id.
 
-    A rollback starts nothing. The arguments are read at once, so one that cannot be stored raises before the commit.
+    A rollback starts nothing. The arguments and options are read at once, so one that cannot be stored raises before the commit.
     A failed start raises `CallError` after the commit. That, or a crash in between, leaves the committed rows without a run.
     """
     run_id = function._options.get("id", f"{function.name}-{uuid.uuid4()}")
     shared, packed = client(function._app), pack_input(function, args, kwargs)
+    function._start_fields(packed.key)
+    if signal := function._options.get("signal"):
+        rules_of(function).pack_all([signal[1]], f"the signal {signal[0]}")
+    chosen = function.options(**copy.deepcopy(function._options)).options(id=run_id)
 
     def begin() -> None:
         caller = shared._thread
-        caller.run(start(caller.client, function.options(id=run_id), packed))
+        caller.run(start(caller.client, chosen, packed))
 
     transaction.on_commit(begin)
     return run_id

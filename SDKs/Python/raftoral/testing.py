@@ -50,9 +50,12 @@ class Environment:
 class BlockingEnvironment(BlockingClient):
     """What the fixture `durable` returns."""
 
+    _apps: tuple[App, ...] = ()
+
     def __enter__(self) -> Self:
-        # The code under test may call before the test does.
-        _ = self._thread
+        # The code under test may call before the test does. But a test may also define its functions later.
+        if all(app._functions for app in self._apps):
+            _ = self._thread
         return self
 
     def skip(self, span: Duration) -> None:
@@ -93,7 +96,7 @@ async def serve(
 ) -> AsyncIterator[Environment]:
     """Starts a test server, and serves the apps. `steps` maps the names of steps or their functions to mocks.
 
-    Meanwhile, the apps' own connections without an address lead to this server. With `redirect_all`, so do those with one.
+    Meanwhile, a strict app's connections without an address lead to this server. With `redirect_all`, all of the apps' do.
     """
     check_names(options, ServeOptions)
     async with contextlib.AsyncExitStack() as stack:
@@ -125,6 +128,7 @@ def serve_blocking(
             yield environment._client
 
     environment = BlockingEnvironment(connect)
+    environment._apps = app, *others
     # Gevent can start the server only from its main thread.
     environment._start_loop = LoopThread
     return environment

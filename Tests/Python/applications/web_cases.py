@@ -10,10 +10,11 @@ import pytest
 import raftoral
 from asgiref.sync import sync_to_async
 from django.conf import settings
-from django.db import connection
+from django.db import connection, transaction
 from fastapi import FastAPI
 from fastapi.testclient import TestClient
 from raftoral._worker import databases
+from raftoral.django import start_on_commit
 from raftoral.testing import serve
 
 # Nothing listens there.
@@ -72,6 +73,31 @@ def test_a_connection_keeps_its_own_address_by_default(durable):
     durable(app)
     with app.connect_blocking(ABSENT, timeout=0.1) as own, pytest.raises(raftoral.CallError):
         own.start(buy)
+
+
+@pytest.mark.parametrize("redirect_all", [False, True])
+def test_a_lax_app_keeps_the_cluster_of_its_environment_by_default(durable, redirect_all):
+    lax = raftoral.App("lax")
+    function = lax.function(buy._body)
+    durable(lax, redirect_all=redirect_all)
+    with lax.connect_blocking(timeout=0.1) as own, contextlib.nullcontext() if redirect_all else pytest.raises(raftoral.CallError):
+        own.start(function)
+
+
+def test_functions_may_follow_the_fixture(durable):
+    client = durable(late := raftoral.App("late"), steps=MOCKS)
+    assert client.start(late.function(buy._body)).result() == "mock"
+
+
+def test_a_start_after_the_commit_reads_its_options_at_once(durable):
+    client, labels = durable(app), {"Customer": "ada"}
+    with transaction.atomic():
+        run_id = start_on_commit(buy.options(attributes=labels))
+        labels["Customer"] = "grace"
+        for wrong in {"attributes": {"Customer": uuid.uuid4()}}, {"signal": ("go", object())}:
+            with pytest.raises(raftoral.UsageError):
+                start_on_commit(buy.options(**wrong))
+    assert client.handle(buy, run_id).describe().attributes == {"Customer": "ada"}
 
 
 def test_a_blocked_test_loop_is_an_error():

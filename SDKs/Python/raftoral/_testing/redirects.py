@@ -86,7 +86,8 @@ class Redirect:
                 await self.own_worker.enter_async_context(StrictWorker(self.app, self.client, self.options, self.steps).running())
 
     def takes(self, settings: Settings, has_address: bool) -> bool:
-        return (self.takes_all or not has_address) and settings.addresses != self.client.settings.addresses
+        """The tests of an app that is not strict may rely on reaching the cluster of their environment."""
+        return (self.takes_all or self.app._is_strict and not has_address) and settings.addresses != self.client.settings.addresses
 
     def guest(self) -> Client:
         guest = _Guest(self.client)

@@ -12,6 +12,7 @@ from support.nodes import PATIENCE, wait_for
 callers = raftoral.App("callers", lease=120)
 write = callers.remote("write", queue="notes")
 THREADS = pytest.param("--threads 4 --preload", marks=pytest.mark.variant)
+RUN = "python -c 'import django; django.setup(); import notes; notes.app.run(grace=0)'"
 POOL = {"OPTIONS": {"pool": {"min_size": 1, "max_size": 3, "timeout": PATIENCE}}, "CONN_HEALTH_CHECKS": True}
 
 
@@ -31,9 +32,12 @@ def notes(postgres):
     return sorted(text for (text,) in postgres.rows("SELECT text FROM notes"))
 
 
-@pytest.mark.parametrize("database", [{}, {"CONN_MAX_AGE": None}, POOL], ids=["default", "persistent", "pool"])
-def test_a_burst_takes_few_connections_and_a_restart_costs_no_attempt(site, postgres, database):
+@pytest.mark.parametrize(
+    ("database", "command"), [({}, ""), ({"CONN_MAX_AGE": None}, ""), (POOL, ""), ({}, RUN)], ids=["default", "persistent", "pool", "run"]
+)
+def test_a_burst_takes_few_connections_and_a_restart_costs_no_attempt(site, postgres, database, command):
     deployed, client = site(database)
+    deployed.commands["worker"] = command or deployed.commands["worker"]
     deployed.up("worker")
     busy_count, idle_count = (3, 3) if database is POOL else (11, 0)
     with postgres.connect() as blocker:
@@ -83,6 +87,18 @@ def test_views_start_runs_after_the_commit_while_another_waits(site, postgres, f
     web = deployed.running["web"]
     deployed.stop("web")
     assert "Traceback" not in web.err.text
+
+
+@pytest.mark.parametrize(
+    ("setup", "is_refused"),
+    [("import django; django.setup(); strict = False", True), ("strict = True", True), ("strict = False", False)],
+    ids=["django", "strict", "lax"],
+)
+def test_a_worker_under_gevent_is_refused(site, setup, is_refused):
+    deployed, _ = site()
+    # An app that passes the check ends for its lack of functions.
+    said = deployed.run(f"""! python -c 'import patch, raftoral; {setup}; raftoral.App("a", strict=strict).run(lazy=True)' 2>&1""")
+    assert "gevent has patched" in said and ("UsageError: gevent" in said) == is_refused
 
 
 def test_the_command_explains_mistakes(site):

@@ -118,6 +118,10 @@ class _NativeThread(LoopThread):
         self.loop.call_soon_threadsafe(self.loop.stop)
 
 
-def start_loop() -> LoopThread:
+def are_threads_greenlets() -> bool:
     monkey = sys.modules.get("gevent.monkey")
-    return _NativeThread() if monkey and monkey.is_module_patched("threading") else LoopThread()
+    return bool(monkey and monkey.is_module_patched("threading"))
+
+
+def start_loop() -> LoopThread:
+    return _NativeThread() if are_threads_greenlets() else LoopThread()

@@ -12,6 +12,26 @@ from .._errors import log
 
 # A thread without work closes the connections that `CONN_MAX_AGE` has kept after this time.
 IDLE_SECONDS = 1
+# The default of `threads` with a database server. Each may hold a connection, and PostgreSQL has 100 for all processes.
+THREAD_COUNT = 10
+# The default `min_size` of psycopg's pool, which is also its `max_size`.
+_POOL_SIZE = 4
+
+
+def configured() -> list[dict[str, Any]]:
+    """The settings of Django's databases, once it has loaded them."""
+    settings: Any = getattr(sys.modules.get("django.conf"), "settings", None)
+    found = settings.DATABASES.values() if getattr(settings, "configured", False) else ()
+    return [one for one in found if not (one.get("ENGINE") or "dummy").endswith("dummy")]
+
+
+def thread_count() -> int | None:
+    """None without a database server. A step that waited for a pool would use up its attempts."""
+    servers = [one for one in configured() if not one["ENGINE"].endswith(("sqlite3", "spatialite"))]
+    pools = [{} if pool is True else pool for one in servers if (pool := one.get("OPTIONS", {}).get("pool"))]
+    sizes = [int(pool.get("max_size") or pool.get("min_size", _POOL_SIZE)) for pool in pools if isinstance(pool, dict)]
+    # One connection is left for the async ORM.
+    return max(1, min([THREAD_COUNT, *(size - 1 for size in sizes)])) if servers else None
 
 
 def _connections() -> Any:

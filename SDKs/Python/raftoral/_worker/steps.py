@@ -10,6 +10,7 @@ from typing import Protocol
 from .._client.client import Client
 from .._replay.operations import Step
 from .._wire import schema as pb
+from . import databases
 from .attempt import Middleware
 from .execution import Execution
 from .keeper import Keeper
@@ -19,6 +20,8 @@ from .threads import Threads
 
 # Idle queues share their last room, so their polls can bring too much. After this wait, such an attempt is given back.
 SURPLUS_SECONDS_MAX = 5
+# The default of `threads`, unless Django's databases allow fewer.
+THREAD_COUNT = 100
 
 Task = pb.PollActivityTaskQueueResponse
 FindStep = Callable[[Task, Callable[[Step | BaseException], None]], None]
@@ -30,19 +33,21 @@ class _Worker(Poller, Protocol):
 
 class Steps:
     def __init__(
-        self, worker: _Worker, find_step: FindStep, slot_count: int, thread_count: int, middleware: Sequence[Middleware]
+        self, worker: _Worker, find_step: FindStep, slot_count: int, thread_count: int | None, middleware: Sequence[Middleware]
     ) -> None:
         self.worker, self.find_step = worker, find_step
         self.report = worker.report
         self.client: Client = worker.client
-        self.slot_count, self.thread_count = slot_count, thread_count
+        self.slot_count = slot_count
+        self.has_default_threads = thread_count is None
+        self.thread_count = THREAD_COUNT if thread_count is None else thread_count
         self.has_user_middleware = bool(middleware)
         self.middleware: Sequence[Middleware] = list(middleware)
         if self.client.settings.is_tracing:
             from .tracing import trace_attempt
 
             self.middleware = [trace_attempt, *middleware]
-        self.threads = Threads(thread_count)
+        self.threads = Threads(self.thread_count)
         self.keeper = Keeper(self.client, worker.lease)
         # Each until its body has ended and its outcome is delivered.
         self.attempts: set[Execution] = set()
@@ -189,6 +194,10 @@ class Steps:
                 execution.abort("cancelled")
 
     def tick(self, now: float) -> None:
+        # The first tick precedes all polls. Django may also load later.
+        if self.has_default_threads and (count := databases.thread_count()):
+            self.thread_count = count
+            self.has_default_threads = False
         self.keeper.tick(now, len(self.in_threads))
         self.engage_keeper()
         for execution in list(self.attempts):

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import os
 import uuid
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from datetime import timedelta
@@ -10,6 +11,7 @@ from typing import Any, Protocol
 from .._client.client import CONNECT_SECONDS, Client
 from .._client.functions import Target
 from .._client.limits import Limits
+from .._client.loops import are_threads_greenlets
 from .._client.schedules import Declarations
 from .._errors import UsageError, log
 from .._replay.definitions import Definition
@@ -18,7 +20,7 @@ from .._replay.variables import snapshot
 from .._wire import schema as pb
 from .._wire.messages import Duration, seconds
 from .._wire.settings import ConnectOptions
-from . import forks
+from . import databases, forks
 from .attempt import Middleware
 from .builds import warn_of_first_build
 from .cache import CACHED_RUN_COUNT
@@ -53,6 +55,7 @@ class _App(Protocol):
     queue: str
     _build: str | None
     _lease: float
+    _is_strict: bool
     _limits: Limits
     _step_queues: list[str]
     _schedules: dict[str, str | timedelta]
@@ -72,11 +75,26 @@ def _queues(app: _App, options: ServeOptions) -> list[str]:
     return [name for name in known if name in only]
 
 
+def _check_gevent(app: _App) -> None:
+    """Steps that yield to gevent work. Native threads would break those, because its sockets belong to one thread."""
+    if not are_threads_greenlets():
+        return
+    problem = (
+        f"gevent has patched this process, so the steps of '{app.queue}' share the thread of the event loop. There, a blocking call "
+        "lets steps lose their leases and run again, and Django refuses queries: serve in a process without gevent, and connect here"
+    )
+    if app._is_strict or databases.configured() and not os.environ.get("DJANGO_ALLOW_ASYNC_UNSAFE"):
+        raise UsageError(problem)
+    log.warning("%s", problem)
+
+
 class Worker:
     observer: Callable[[Run, str, object], None] | None = None
 
     def __init__(self, app: _App, client: Client, options: ServeOptions, is_deployed: bool = True) -> None:
         """A worker that is not deployed has no build, and declares no schedules."""
+        if is_deployed:
+            _check_gevent(app)
         self.schedules = app._schedules if is_deployed else {}
         self.app, self.client, self.channel, self.loop = app, client, client.channel, client.channel.loop
         self.lease, self.grace = app._lease, seconds(options.get("grace", 20))
@@ -104,7 +122,7 @@ class Worker:
             }
         self.runs = Runs(self, options.get("cache", CACHED_RUN_COUNT))
         self.steps = Steps(
-            self, self.runs.find_step, options.get("slots", 1_000), options.get("threads", 100), options.get("middleware", ())
+            self, self.runs.find_step, options.get("slots", 1_000), options.get("threads"), options.get("middleware", ())
         )
         queues = [{"name": app.queue}, *([self.sticky_queue] if self.runs.cache.count_max else [])] if app.queue in self.queues else []
         self.polls = [Polls(self, pb.PollWorkflowTaskQueue, queue, self.runs.take, self.poll) for queue in queues]

@@ -9,17 +9,9 @@ from django.utils.module_loading import import_string
 
 from ...._app import App
 from ...._errors import CallError, UsageError
+from ...._worker import databases
 from ...._worker.worker import ServeOptions
 from ..._settings import options_for
-
-# The default of `threads`. Each may hold a connection, and PostgreSQL has 100 for all processes.
-_THREAD_COUNT = 10
-
-
-def _thread_count() -> int:
-    """A step that waited for a pool would use up its attempts. One connection is left for the async ORM."""
-    pools = [getattr(connection, "pool", None) for connection in connections.all() if connection.vendor == "postgresql"]
-    return max(1, min([_THREAD_COUNT, *(int(pool.max_size) - 1 for pool in pools if pool)]))
 
 
 class Command(BaseCommand):
@@ -39,7 +31,7 @@ class Command(BaseCommand):
         if not isinstance(app, App):
             raise CommandError(f"{given['app']} is a {type(app).__name__}: {remedy}")
         options = options_for(ServeOptions) | {name: given[name] for name in ("threads", "only") if given[name] is not None}
-        options.setdefault("threads", _thread_count())
+        options.setdefault("threads", databases.thread_count() or databases.THREAD_COUNT)
         # Imports and system checks may have opened connections, which this thread never uses again.
         connections.close_all()
         self.stdout.write(f"Starting a worker for '{app.queue}' with {options['threads']} threads.")

@@ -38,14 +38,14 @@ def _is_declared(schedule: pb.Schedule, declared: pb.Payload) -> bool:
     return schedule.action.start_workflow.memo.fields["schedule"].data == declared.data
 
 
-async def _describe(client: Client, schedule_id: str) -> pb.Schedule:
-    return (await client.call(pb.DescribeSchedule, pb.DescribeScheduleRequest(schedule_id=schedule_id))).schedule
+async def _describe(client: Client, schedule_id: str) -> pb.DescribeScheduleResponse:
+    return await client.call(pb.DescribeSchedule, pb.DescribeScheduleRequest(schedule_id=schedule_id))
 
 
 async def _check_schedule(client: Client, schedule_id: str, declared: pb.Payload) -> None:
     """For an app that may not change schedules. Another process may have declared this one."""
     try:
-        if _is_declared(await _describe(client, schedule_id), declared):
+        if _is_declared((await _describe(client, schedule_id)).schedule, declared):
             return
     except CallError as error:
         if error.code != "NOT_FOUND":
@@ -77,9 +77,18 @@ async def _declare(client: Client, function: Target, when: str | timedelta) -> N
             return await _check_schedule(client, schedule_id, declared)
         if error.code != "ALREADY_EXISTS":
             raise
-    if not _is_declared(known := await _describe(client, schedule_id), declared):
-        schedule.update(state=known.state, policies=known.policies)
-        await client.call(pb.UpdateSchedule, pb.UpdateScheduleRequest(request_id=str(uuid.uuid4()), **fields))
+    known = await _describe(client, schedule_id)
+    if _is_declared(known.schedule, declared):
+        return None
+    schedule.update(state=known.schedule.state, policies=known.schedule.policies)
+    # Without the token, the update could undo a pause that came after the read.
+    request = pb.UpdateScheduleRequest(request_id=str(uuid.uuid4()), conflict_token=known.conflict_token, **fields)
+    try:
+        await client.call(pb.UpdateSchedule, request)
+    except CallError as error:
+        if error.code != "FAILED_PRECONDITION":
+            raise
+        raise CallError("ABORTED", "it was changed at the same time") from error
 
 
 class Declarations:

@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { UsageError } from "../errors";
+import { CallError, UsageError } from "../errors";
 import type { Duration } from "../options";
 import { PASSING_CODES } from "../wire/channel";
 import { duration } from "../wire/durations";
@@ -73,10 +73,14 @@ async function declareSchedule(client: Client, { scheduleId, when, start, isStri
   } catch (error) {
     if (codeOf(error) === "PERMISSION_DENIED") return checkSchedule(client, scheduleId, declared);
     if (codeOf(error) !== "ALREADY_EXISTS") throw error;
-    const known = (await client.ask("DescribeSchedule", { scheduleId })).schedule;
+    const { schedule: known, conflictToken } = await client.ask("DescribeSchedule", { scheduleId });
     if (isDeclared(known, declared)) return;
     const { state, policies } = known;
-    await client.ask("UpdateSchedule", { scheduleId, schedule: { ...schedule, state, policies }, requestId: randomUUID() });
+    // Without the token, the update could undo a pause that came after the read.
+    const request = { scheduleId, schedule: { ...schedule, state, policies }, requestId: randomUUID(), conflictToken };
+    await client.ask("UpdateSchedule", request).catch((refusal) => {
+      throw codeOf(refusal) === "FAILED_PRECONDITION" ? new CallError("ABORTED", "it was changed at the same time") : refusal;
+    });
   }
 }
 

@@ -11,7 +11,7 @@ from typing import Any, Protocol
 from .._errors import Unfit, Unstorable, UsageError, log
 from . import schema as pb
 from . import values
-from .sets import with_sorted_sets
+from .sets import HAS_FIXED_SEED, with_sorted_sets
 from .stored import notes
 from .stored.accepted import copy_of
 from .stored.annotations import annotations, unwrapped
@@ -259,7 +259,9 @@ def has_notes(packed: pb.Payloads) -> bool:
     return any(NOTES_KEY in payload.metadata for payload in packed.payloads)
 
 
-def digest(parameters: Parameters, args: Sequence[object], kwargs: dict[str, Any], packed: pb.Payloads) -> str:
+def digest(
+    parameters: Parameters, args: Sequence[object], kwargs: dict[str, Any], packed: pb.Payloads, may_be_old: bool = False
+) -> str:
     """The digest of arguments as format 1 writes them, because a reset can change a run's format, but not its keys."""
     bound, named = parameters.bound(args, kwargs), parameters.has_names and parameters.named(args, kwargs)
     if has_notes(packed):
@@ -268,4 +270,6 @@ def digest(parameters: Parameters, args: Sequence[object], kwargs: dict[str, Any
             # Format 1 has no keyword arguments.
             if not named:
                 packed = values.pack(*bound)
-    return hashlib.sha256(with_sorted_sets(packed, (bound, named)).SerializeToString(deterministic=True)).hexdigest()
+    if not (may_be_old and HAS_FIXED_SEED):
+        packed = with_sorted_sets(packed, (bound, named))
+    return hashlib.sha256(packed.SerializeToString(deterministic=True)).hexdigest()

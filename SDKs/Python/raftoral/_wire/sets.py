@@ -3,6 +3,8 @@
 import contextlib
 import dataclasses
 import json
+import os
+import sys
 from collections.abc import Iterator, Mapping, Sequence
 from decimal import Decimal
 from typing import Any
@@ -11,6 +13,10 @@ from uuid import UUID
 from .._errors import Unstorable
 from . import schema as pb
 from . import values
+
+_SEED = "" if sys.flags.ignore_environment else os.environ.get("PYTHONHASHSEED", "").strip()
+# Then release 0.5 has given a set of strings the same digest in each process, without sorting it.
+HAS_FIXED_SEED = not sys.flags.hash_randomization or _SEED.isdecimal() and int(_SEED) > 0
 
 
 def sets_in(root: object) -> Iterator[set[object] | frozenset[object]]:

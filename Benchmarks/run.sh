@@ -35,10 +35,10 @@ case ${1:-} in
     peers) ## each product with its own SDKs: Restate, DBOS, Temporal on PostgreSQL; ROWS="go python failover"
         install_peers
         measure throughput.compare "${rows[@]}" ;;
-    functions) ## durable functions, compared with DBOS (5 minutes), or with the SDKs of SDK=0.5.0; ROWS="python typescript"
-        [ -n "${SDK:-}" ] || install_peers
+    functions) ## durable functions beside DBOS and a release; SDK=0.5.0, FORMER=PROGRAM, ROWS=python, FLAGS="--cases ten --nodes 1"
+        install_peers
         scripts/packaging/build-typescript.sh
-        measure throughput.function_rates ${SDK:+--release "$SDK"} "${rows[@]}" ;;
+        measure throughput.function_rates ${SDK:+--release "$SDK"} "${former[@]}" "${rows[@]}" ;;
     map) ## ctx.map over 20,000 and 200,000 items: time and the worker's memory; ROWS="python typescript", SCALE=0.1
         scripts/packaging/build-typescript.sh
         measure throughput.function_maps "${scale[@]}" "${rows[@]}" ;;

@@ -186,7 +186,7 @@ benchmarks() {
     make bench NAME=raft && make bench NAME=wire PEERS=1 && make bench NAME=cluster && make bench NAME=durability &&
         make bench NAME=workflows && make bench NAME=peers && make bench NAME=workers && make bench NAME=web-ui &&
         make bench NAME=growth SCALE=0.01 && make bench NAME=archive SCALE=0.01 && make bench NAME=disasters &&
-        make bench NAME=functions && make bench NAME=map
+        make bench NAME=functions SDK=0.5.0 FLAGS="--step-calls separate" && make bench NAME=map
 }
 copies() { make bench NAME=copies && make bench NAME=large-calls; }
 tenants() { make bench NAME=tenants; }

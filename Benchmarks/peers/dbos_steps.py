@@ -3,11 +3,12 @@ python_load.py has the arguments."""
 
 from __future__ import annotations
 
+import argparse
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
 
 from dbos import DBOS
-from python_load import measure, parse_arguments
+from python_load import jobs, measure
 
 
 @DBOS.step()
@@ -23,8 +24,7 @@ def fibonacci(count: int) -> int:
     return current
 
 
-def main() -> None:
-    arguments = parse_arguments()
+def main(arguments: argparse.Namespace) -> None:
     database = f"postgresql://postgres@{arguments.address}/steps"
     DBOS(config={"name": "steps", "system_database_url": database, "log_level": "ERROR"})
     DBOS.launch()
@@ -36,4 +36,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    for job in jobs():
+        main(job)

@@ -1,9 +1,13 @@
-"""The workflow `fibonacci` as a durable function. python_load.py has the arguments, and the mode is the transport."""
+"""The workflow `fibonacci` as durable functions of three shapes. python_load.py has the arguments, and the mode is the transport."""
 
+import argparse
 import asyncio
 
 import raftoral
-from python_load import measure, parse_arguments
+from python_load import jobs, measure
+
+# A result that fails the check of the load loop.
+WRONG = -1
 
 app = raftoral.App("fibonacci")
 
@@ -12,22 +16,49 @@ async def add(first: int, second: int) -> int:
     return first + second
 
 
-@app.function
-async def fibonacci(ctx: raftoral.Context, count: int) -> int:
+async def add_in_turn(ctx: raftoral.Context, count: int) -> int:
     previous, current = 1, 0
     for _ in range(count):
         previous, current = current, await ctx.step(add, previous, current)
     return current
 
 
-async def main() -> None:
-    async def run(name: str) -> int:
-        return await (await fibonacci.options(id=name).start(arguments.steps)).result()
+@app.function
+async def sequence(ctx: raftoral.Context, count: int) -> int:
+    return await add_in_turn(ctx, count)
 
-    arguments = parse_arguments()
+
+@app.function
+async def signals(ctx: raftoral.Context, count: int) -> int:
+    """No step waits for a signal, so signals arrive at any point."""
+    result = await add_in_turn(ctx, count)
+    notes = [await ctx.receive("note", int) for _ in range(count)]
+    return result if notes == list(range(count)) else WRONG
+
+
+@app.function
+async def parallel(ctx: raftoral.Context, count: int) -> int:
+    numbers = [1, 0]
+    for _ in range(count):
+        numbers.append(numbers[-2] + numbers[-1])
+    sums = await asyncio.gather(*(ctx.step(add, numbers[index], numbers[index + 1]) for index in range(count)))
+    return sums[-1] if sums == numbers[2:] else WRONG
+
+
+async def main(arguments: argparse.Namespace) -> None:
+    function = {"sequence": sequence, "signals": signals, "parallel": parallel}[arguments.shape]
+
+    async def run(name: str) -> int:
+        handle = await function.options(id=name).start(arguments.steps)
+        if function is signals:
+            for note in range(arguments.steps):
+                await handle.signal("note", note)
+        return await handle.result()
+
     async with app.serve(arguments.address, transport=arguments.mode):
         await measure(arguments, run)
 
 
 if __name__ == "__main__":
-    asyncio.run(main())
+    for job in jobs():
+        asyncio.run(main(job))

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import argparse
 import asyncio
 import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from python_load import measure, parse_arguments
+from python_load import jobs, measure
 from temporal_workflow import Fibonacci
 from temporalio import activity
 from temporalio.client import Client
@@ -24,8 +25,7 @@ async def add(first: int, second: int) -> int:
     return first + second
 
 
-async def main() -> None:
-    arguments = parse_arguments()
+async def main(arguments: argparse.Namespace) -> None:
     is_tuned = arguments.mode in ("tuned", "local")
     is_eager = is_tuned or arguments.mode == "eager"
     compression = GrpcCompression.GZIP if arguments.mode == "default" else GrpcCompression.NONE
@@ -45,4 +45,5 @@ async def main() -> None:
 if __name__ == "__main__":
     # Without cached bytecode, the sandbox would compile the workflow's file for each run.
     sys.dont_write_bytecode = False
-    asyncio.run(main())
+    for job in jobs():
+        asyncio.run(main(job))

@@ -1,8 +1,9 @@
-// A client and a worker of our, Temporal's or Restate's TypeScript SDK. sdk_workers.py describes the arguments and the output.
+// A client and a worker of Temporal's or Restate's TypeScript SDK. sdk_workers.py describes the arguments and the output.
+const { load } = require("./load.js");
+
 const [mode, address, ...numbers] = process.argv.slice(2);
 const [steps, atOnce, seconds] = numbers.map(Number);
 const WARM_UP_SECONDS = 5;
-let lastId = 1000 * Date.now();
 
 /** @typedef {(id: string) => Promise<unknown>} Run */
 
@@ -51,44 +52,11 @@ async function connectToRestate() {
   return (id) => post(`http://${address}/Counter/${id}/run`, steps);
 }
 
-/** @returns {Promise<Run>} */
-async function serveFunctions() {
-  const app = new (require("raftoral").App)("steps");
-  /** @type {(context: {step: (name: string, body: () => number) => Promise<number>}, count: number) => Promise<number>} */
-  const body = async (context, count) => {
-    let number = 0;
-    for (let step = 0; step < count; step++) number = await context.step("next", () => number + 1);
-    return number;
-  };
-  const counter = app.function("count", body);
-  await app.serve(address);
-  return async (id) => (await counter.options({ id }).start(steps)).result();
-}
-
-/**
- * Returns the sorted times of the workflows, in milliseconds.
- * @type {(run: Run, duration: number) => Promise<number[]>}
- */
-async function load(run, duration) {
-  /** @type {number[]} */
-  const times = [];
-  const end = performance.now() + 1000 * duration;
-  await Promise.all(Array.from({ length: atOnce }, async () => {
-    for (let began = performance.now(); began < end; began = performance.now()) {
-      const result = await run(`count-${++lastId}`);
-      if (result !== steps) throw new Error(`the result is ${result}, not ${steps}`);
-      times.push(performance.now() - began);
-    }
-  }));
-  return times.sort((one, other) => one - other);
-}
-
 async function main() {
-  const run = await (mode === "builtin" ? serveFunctions() : mode === "restate" ? connectToRestate() : connectToTemporal());
-  await load(run, Math.min(WARM_UP_SECONDS, seconds));
+  const run = await (mode === "restate" ? connectToRestate() : connectToTemporal());
+  await load(run, steps, atOnce, Math.min(WARM_UP_SECONDS, seconds));
   console.log("begin");
-  const times = await load(run, seconds);
-  console.log("end", times.length, times[times.length >> 1], times[Math.floor(times.length * 0.99)], times[times.length - 1]);
+  console.log("end", await load(run, steps, atOnce, seconds));
   process.exit(0);
 }
 

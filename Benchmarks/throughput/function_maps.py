@@ -21,7 +21,7 @@ WORKER_MEBIBYTES_MAX = 300
 
 def measure(language: str, count: int, folder: pathlib.Path) -> tuple[float, float, float, float]:
     """The seconds, those of the worker's and the server's processors, and the worker's peak in MiB."""
-    interpreter, program, _ = LANGUAGES[language]
+    interpreter, program = LANGUAGES[language]
     with Node(PROGRAMS / "raftoral", folder / f"node-{count}", "--bootstrap", "--no-busy-wait") as node:
         command = [*interpreter, str((SOURCES / program).with_stem("function_map")), node.address, str(count), str(LIMIT)]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as worker:

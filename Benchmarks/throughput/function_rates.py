@@ -1,30 +1,43 @@
-"""`make bench NAME=functions`: durable functions beside DBOS, and the prototypes that were compared with Restate.
-
-With `--release`, they run beside the SDKs of that release instead, on the same server.
-"""
+"""`make bench NAME=functions`: durable functions beside DBOS, and beside the SDKs and the server of a release.
+The systems take turns, in RAFTORAL_BENCH_ROUNDS rounds. Exits with 1 if a result is wrong."""
 
 import argparse
-import os
+import dataclasses
 import pathlib
 import shutil
 import sys
+from contextlib import ExitStack, closing
 from functools import partial
 
-from harness.measure import ROOT, add_rows, isolate, print_circumstances
+from harness.measure import PROGRAMS, ROOT, add_rows, isolate, print_circumstances
 from harness.temporal_load import AT_ONCE
 
-from throughput.compare import DBOS_AT_ONCE, servers
-from throughput.sdk_workers import SOURCES, measure_worker, python_worker
-from throughput.workflow_servers import NotInstalled, Running
-from throughput.workflows import DBOS, OURS, ROUNDS, SECONDS, TIMES, Figures, alternate, report, run_rows
+from throughput.compare import servers
+from throughput.resident_workers import ResidentWorker, Work
+from throughput.sdk_workers import SOURCES, python_worker
+from throughput.workflow_servers import Running, raftoral
+from throughput.workflows import DBOS, OURS, ROUNDS, SECONDS, TIMES, Figures, Systems, alternate, number, report, run_rows
 
-FUNCTIONS, PROTOTYPE, RELEASED = "durable functions", "prototype", "released SDK"
-PROTOTYPES = ROOT / os.environ.get("RAFTORAL_TESTDATA", "../shared") / "design/functions"
-# The interpreter, our program, and the further rows.
-LANGUAGES: dict[str, tuple[list[str], str, list[str]]] = {
-    "python": (["env", f"PYTHONPATH={ROOT / 'SDKs/Python'}", sys.executable], "function_steps.py", [DBOS]),
-    "typescript": (["env", f"NODE_PATH={ROOT / '.build/node_modules'}", "node"], "worker.js", []),
+RELEASED = "release"
+# The interpreter and our program.
+LANGUAGES = {
+    "python": (["env", f"PYTHONPATH={ROOT / 'SDKs/Python'}", sys.executable], "function_steps.py"),
+    "typescript": (["env", f"NODE_PATH={ROOT / '.build/node_modules'}", "node"], "function_steps.js"),
 }
+CASES = {
+    "one": Work("sequence", 1, AT_ONCE),
+    "ten": Work("sequence", 10, AT_ONCE),
+    "alone": Work("sequence", 10, 1),
+    "signals": Work("signals", 10, AT_ONCE // 5),
+    "parallel": Work("parallel", 10, AT_ONCE // 5),
+    "temporal": Work("sequence", 1, AT_ONCE // 5),
+}
+DBOS_CASES = "one", "ten", "alone"
+DBOS_CONCURRENCIES = 1, 2, 4, 8, 16, 32, AT_ONCE
+STEP_CALLS = "RAFTORAL_STEP_CALLS"
+
+# The command of the worker and the program of the server, by the name of a system.
+Variants = dict[str, tuple[list[object], pathlib.Path]]
 
 
 def unpack_release(version: str, language: str, packages: pathlib.Path) -> None:
@@ -36,42 +49,104 @@ def unpack_release(version: str, language: str, packages: pathlib.Path) -> None:
         (packages / "package").rename(packages / "raftoral")
 
 
-def worker(language: str, name: str, packages: pathlib.Path) -> list[object]:
-    interpreter, program, _ = LANGUAGES[language]
-    if name == RELEASED:
-        return ["env", f"PYTHONPATH={packages}", f"NODE_PATH={packages}", interpreter[-1], SOURCES / program, "builtin"]
-    if name == FUNCTIONS:
-        return [*interpreter, SOURCES / program, "builtin"]
-    if name == DBOS:
-        return python_worker("dbos")
-    if not PROTOTYPES.is_dir():
-        raise NotInstalled(f"there is no folder {PROTOTYPES}, which only the maintainers have")
-    return [*interpreter, (PROTOTYPES / program).with_stem("functions"), "steps"]
+def variants_of(arguments: argparse.Namespace, language: str, case: str, packages: pathlib.Path) -> Variants:
+    server = PROGRAMS / "raftoral"
+    if case == "temporal":
+        programs = {OURS: server} | ({RELEASED: arguments.former} if arguments.former else {})
+        return {name: (python_worker("tuned"), program) for name, program in programs.items()}
+    interpreter, source = LANGUAGES[language]
+    words: list[object] = [SOURCES / source, "builtin"]
+    variants: Variants = {OURS: (["env", "-u", STEP_CALLS, *interpreter, *words], server)}
+    for form in arguments.step_calls or ():
+        variants[f"{OURS}, {form}"] = ["env", f"{STEP_CALLS}={form}", *interpreter, *words], server
+    if arguments.release:
+        interpreter = ["env", f"PYTHONPATH={packages}", f"NODE_PATH={packages}", interpreter[-1]]
+    if arguments.release or arguments.former:
+        variants[RELEASED] = ["env", "-u", STEP_CALLS, *interpreter, *words], arguments.former or server
+    return variants
 
 
-def compare(release: str | None, language: str, folder: pathlib.Path) -> None:
-    def measure(step_count: int, name: str, running: Running) -> Figures:
-        at_once = DBOS_AT_ONCE if name == DBOS else AT_ONCE
-        return measure_worker(worker(language, name, packages), running, step_count, at_once, SECONDS)
+def best_for_dbos(worker: ResidentWorker, running: Running, work: Work, seconds: float) -> Work:
+    trials = [dataclasses.replace(work, at_once=at_once) for at_once in DBOS_CONCURRENCIES]
+    rates = {trial: worker.measure(running, trial, seconds)["rate"] for trial in trials}
+    best = max(rates, key=rates.__getitem__)
+    tried = ", ".join(f"{trial.at_once}: {number(rate)}" for trial, rate in rates.items())
+    print(f"DBOS gets {best.at_once} runs at once. Runs/s with {tried}.", flush=True)
+    return best
 
-    packages, peers = folder / f"released-{language}", [RELEASED] if release else [PROTOTYPE, *LANGUAGES[language][2]]
-    if release:
-        unpack_release(release, language, packages)
-    systems = {name: servers(folder)[DBOS if name == DBOS else OURS] for name in (FUNCTIONS, *peers)}
-    for step_count in 1, 10:
-        print(f"Steps in a workflow: {step_count}.")
-        rounds = alternate(systems, partial(measure, step_count))
-        report(rounds, {"rate": "workflows/s", **TIMES, "worker": "worker CPU ms each"}, *peers)
+
+def report_case(rounds: dict[str, list[Figures]], work: Work) -> None:
+    columns = {**TIMES, "worker": "worker CPU ms each"}
+    if work.at_once > 1:
+        report(rounds, {"rate": "runs/s", **columns}, RELEASED, DBOS)
+    else:
+        report(rounds, columns, RELEASED, DBOS)
+        print()
+        report(rounds, {"cpu": TIMES["cpu"]}, RELEASED, DBOS)
+    sys.stdout.flush()
+
+
+def compare_case(arguments: argparse.Namespace, case: str, variants: Variants, peers: Systems, folder: pathlib.Path) -> None:
+    """All node counts share their rounds, so that DBOS is measured once and still takes turns with each."""
+    work, node_counts = CASES[case], arguments.nodes or (1, 3)
+    names = {f"{name} on {count}": (name, count) for count in node_counts for name in variants}
+    systems: Systems = {key: partial(raftoral, folder, variants[name][1], count) for key, (name, count) in names.items()}
+    workers: dict[str, ResidentWorker] = {}
+    works: dict[str, Work] = {}
+
+    def measure(key: str, running: Running) -> Figures:
+        name = DBOS if key == DBOS else names[key][0]
+        if name not in workers:
+            command = python_worker("dbos") if name == DBOS else variants[name][0]
+            workers[name] = stack.enter_context(closing(ResidentWorker(command)))
+            if name == DBOS and work.at_once > 1:
+                works[name] = best_for_dbos(workers[name], running, work, arguments.seconds)
+        return workers[name].measure(running, works.get(name, work), arguments.seconds)
+
+    print(f"\nCase {case}. Steps in a run: {work.step_count}. Runs at once: {work.at_once}.", flush=True)
+    with ExitStack() as stack:
+        rounds = alternate(peers | systems, measure)
+    for node_count in node_counts:
+        print(f"Nodes of Raftoral: {node_count}.")
+        ours = {name: rounds[key] for key, (name, count) in names.items() if count == node_count}
+        report_case(ours | {name: rounds[name] for name in peers if name in rounds}, work)
+
+
+def compare(arguments: argparse.Namespace, language: str, folder: pathlib.Path) -> None:
+    packages = folder / "released"
+    if arguments.release:
+        unpack_release(arguments.release, language, packages)
+    for case in arguments.cases or CASES:
+        if case == "temporal" and language != "python":
+            continue
+        has_dbos = language == "python" and case in DBOS_CASES and not arguments.no_dbos
+        peers = {DBOS: servers(folder)[DBOS]} if has_dbos else {}
+        compare_case(arguments, case, variants_of(arguments, language, case, packages), peers, folder)
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     add_rows(parser, LANGUAGES)
     parser.add_argument("--release", metavar="VERSION", help="compare with the SDKs of this release, such as 0.5.0")
+    parser.add_argument("--former", type=pathlib.Path, metavar="PROGRAM", help="compare with this earlier raftoral program")
+    parser.add_argument("--cases", nargs="+", choices=CASES, help="Benchmarks/README.md describes them (default: all)")
+    parser.add_argument("--nodes", nargs="+", type=int, choices=(1, 3), help="the sizes of the clusters (default: both)")
+    parser.add_argument("--step-calls", nargs="+", choices=("separate", "task"), help=f"add these values of {STEP_CALLS}")
+    parser.add_argument("--no-dbos", action="store_true", help="leave DBOS out")
+    parser.add_argument("--seconds", type=float, default=SECONDS, help="of each measurement (default: RAFTORAL_BENCH_SECONDS)")
     arguments = parser.parse_args()
+    if arguments.seconds <= 0:
+        parser.error("--seconds must be above 0")
+    if arguments.former:
+        if not arguments.former.is_file():
+            parser.error(f"there is no program {arguments.former}")
+        arguments.former = arguments.former.resolve()
     isolate()
-    print_circumstances(f"Durable functions, medians of {ROUNDS} rounds of {SECONDS} s")
-    return run_rows(arguments.rows, partial(compare, arguments.release))
+    print_circumstances(f"Durable functions, medians of {ROUNDS} rounds of {arguments.seconds:g} s")
+    if arguments.release or arguments.former:
+        sdks, server = arguments.release or "this checkout", arguments.former or "of this checkout"
+        print(f"The system '{RELEASED}' has the SDKs of {sdks} and the server {server}.")
+    return run_rows(arguments.rows, partial(compare, arguments))
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ Each takes MODE ADDRESS STEPS AT_ONCE SECONDS, and checks every result. It print
     tuned           also 32 polls in Go and TypeScript, no sandbox in Python
     local           tuned, with local activities
     bare            Temporal's calls without its SDK (Python)
-    builtin         durable functions
+    builtin         durable functions, which are measured by resident_workers.py
     restate, dbos   the SDKs of these products
 """
 
@@ -82,27 +82,34 @@ def measure_worker(
     command = list(map(str, [*worker, running.address, step_count, at_once, seconds]))
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env={**os.environ, "RESTATE_LOGGING": "ERROR"}) as process:
 
-        def read_until(word: str) -> list[float]:
-            for line in process.stdout or ():
-                if line.split()[:1] == [word]:
-                    return list(map(float, line.split()[1:]))
-            raise Failed(f"{' '.join(command)} has ended without printing '{word}'")
-
         def clocks() -> tuple[float, float, float]:
             return time.monotonic(), cpu_seconds(process.pid), sum(map(cpu_seconds, running.pids))
 
         deadline = threading.Timer(seconds + PATIENCE_SECONDS, process.kill)
         deadline.start()
         try:
-            read_until("begin")
+            read_until(process, "begin")
             before = clocks()
             if meanwhile:
                 meanwhile()
-            count, p50, p99, slowest = read_until("end")
+            printed = read_until(process, "end")
             wall, own, server = (after - earlier for after, earlier in zip(clocks(), before))
         finally:
             deadline.cancel()
             process.kill()
+    return figures_of(printed, wall, own, server)
+
+
+def read_until(process: subprocess.Popen[str], word: str) -> list[float]:
+    for line in process.stdout or ():
+        if line.split()[:1] == [word]:
+            return list(map(float, line.split()[1:]))
+    raise Failed(f"{process.args!r} has ended without printing '{word}'")
+
+
+def figures_of(printed: list[float], wall: float, own: float, server: float) -> dict[str, float]:
+    """From the numbers after `end`, the seconds that have passed, and those of the worker's and the server's processors."""
+    count, p50, p99, slowest = printed
     return {
         "rate": count / wall,
         "p50": p50,

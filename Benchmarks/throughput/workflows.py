@@ -68,7 +68,8 @@ def report(rounds: dict[str, list[Figures]], columns: dict[str, str], *peers: st
         values = [each[first] for each in rounds[name]]
         cells = [number(figures[key]) if key in figures else "" for key in columns]
         bases = [*peers, *([name.replace(OURS, FORMER)] if has_former else [])]
-        ratios = ["" if base == name else number(figures[first] / medians[base][first]) for base in bases]
+        divisors = [0 if base == name else medians[base][first] for base in bases]
+        ratios = [number(figures[first] / divisor) if divisor else "" for divisor in divisors]
         spread = f"{number(min(values))}–{number(max(values))}" if len(values) > 1 else ""
         rows.append([name, cells[0], spread, *cells[1:], *ratios])
     ratio_titles = [f"÷ {peer}" for peer in [*peers, *([FORMER] if has_former else [])]]

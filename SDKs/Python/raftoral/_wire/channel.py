@@ -15,8 +15,8 @@ from .http2 import HTTP2Link
 from .link import UNSENT, Link, Peers
 from .pace import POLL_METHODS, SLOW_SECONDS, UNPACED_METHODS, Pace
 from .pool import Method, Request, Response
-from .references import REFERENCE_ENCODING
 from .readers import offload_readable
+from .references import REFERENCE_ENCODING
 from .settings import Settings
 from .statuses import refuses_size
 from .transfers import Transfers

@@ -45,8 +45,9 @@ app.function("guarded", async (ctx, limit) => {
 
 function misuse(ctx, kind) {
   if (kind === "progress") ctx.setProgress("x".repeat(2_047));
-  const fn = { body: work, self: misuses, id: one.options({ id: "one" }) }[kind] ?? one;
-  return ctx.map(fn, Array(kind === "count" ? 250_001 : 1).fill("a"), { limit: kind === "limit" ? 1_001 : 1 });
+  const remote = app.remote("one", { queue: OPTIONS.queue });
+  const fn = { body: work, self: misuses, id: one.options({ id: "one" }), remote }[kind] ?? one;
+  return ctx.map(fn, Array(kind === "count" ? 250_001 : 1).fill("a"), { limit: { limit: 1_001, remote: 21 }[kind] ?? 1 });
 }
 
 const misuses = app.function("misuses", misuse, { limit: 100 });
@@ -67,6 +68,6 @@ app.function("cancels", async (ctx, other) => {
   await ctx.step("write", (attempt) => write(attempt, "asked"));
 });
 
-const { address, namespace, cache, sealed } = OPTIONS;
+const { address, namespace, cache, sealed, store } = OPTIONS;
 if (OPTIONS.replay) replay(app, OPTIONS.replay).then(console.log);
-else app.serve(address, { namespace, cache, codec: sealed ? sealing : undefined }).then(() => console.log("serving"));
+else app.serve(address, { namespace, cache, store, codec: sealed ? sealing : undefined }).then(() => console.log("serving"));

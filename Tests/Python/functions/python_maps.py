@@ -21,7 +21,7 @@ def write(what):
 
 
 async def work(item):
-    name, _, size = item.partition("*")
+    name, size, *_ = *item.split("*"), 0
     write(f"+{name}")
     try:
         while os.path.exists(f"hold-{name}"):
@@ -32,7 +32,7 @@ async def work(item):
         raise raftoral.Failed("no", name, type="Declined")
     if os.path.exists(f"pause-{name}"):
         raise OSError("down")
-    return name.ljust(int(size or 0), ".")
+    return name.ljust(int(size), ".")
 
 
 @app.function
@@ -66,8 +66,8 @@ async def misuses(ctx, kind):
         ctx.set_progress("x" * 2_047)
     if kind in ("set", "sets"):
         await ctx.map(app.remote("one", queue=app.queue), {"a", "b"} if kind == "set" else [{"tags": {"a", "b"}}], limit=1)
-    function = {"body": work, "self": misuses, "id": one.options(id="one")}.get(kind, one)
-    await ctx.map(function, ["a"] * (250_001 if kind == "count" else 1), limit=1_001 if kind == "limit" else 1)
+    function = {"body": work, "self": misuses, "id": one.options(id="one"), "remote": app.remote("one", queue=app.queue)}.get(kind, one)
+    await ctx.map(function, ["a"] * (250_001 if kind == "count" else 1), limit={"limit": 1_001, "remote": 21}.get(kind, 1))
 
 
 @app.function
@@ -89,7 +89,7 @@ async def cancels(ctx, other):
 
 async def main():
     options = {"namespace": OPTIONS["namespace"], "cache": OPTIONS.get("cache", 1000), "codec": Sealing() if OPTIONS.get("sealed") else None}
-    async with app.serve(OPTIONS["address"], **options):
+    async with app.serve(OPTIONS["address"], store=OPTIONS.get("store"), **options):
         print("serving", flush=True)
         await asyncio.Event().wait()
 

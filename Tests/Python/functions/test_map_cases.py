@@ -59,6 +59,12 @@ def peak(site):
     return max(itertools.accumulate({"+": 1, "-": -1}.get(what[0], 0) for what in site.effects()))
 
 
+def await_lack_of_room(worker, run):
+    """An item, a batch or the caller may notice it first."""
+    wait_for("a stall", lambda: "too near its limit for more results" in worker.err.text or run.status() != "running")
+    assert run.status() == "running"
+
+
 def record(site, name):
     """With RAFTORAL_FUNCTIONS=record, it adds the histories that later SDKs must replay, if they are missing."""
     if "record" in VARIANTS and not (path := RECORDS / f"{site.language}-map-{name}.jsonl.xz").exists():
@@ -99,15 +105,43 @@ def test_large_items_and_results_are_divided_and_a_full_history_waits(site):
     set_limit(site, "payload-bytes", 16 << 10)
     set_limit(site, "history-bytes", 256 << 10)
     site.configure(lease=3)
-    site.worker()
+    worker = site.worker()
     items = offer(site, range(6))
     assert site.result("many", 3, 9_000) == items
     items = offer(site, [f"r{number}*9000" for number in range(32)])
     run = site.start("many", 2)
-    assert "too near its limit for more results" in site.stall(run).message
+    await_lack_of_room(worker, run)
     set_limit(site, "history-bytes", 1 << 20)
     assert result(run) == items and keyed(site) == sorted([*map(str, range(6)), *(item.partition("*")[0] for item in items)])
     record(site, "large")
+
+
+@pytest.mark.parametrize(("receiver", "remedy"), [("batch", "store"), ("caller", "limit")])
+def test_a_burst_of_large_results_waits_for_room(site, receiver, remedy):
+    set_limit(site, "history-bytes", 512 << 10)
+    site.configure(lease=3, sealed=remedy == "store")
+    worker = site.worker()
+    items = offer(site, [f"{number}*60000" for number in range(10)])
+    # Padded items travel in pairs, so all batches begin before the first result.
+    run = site.start("many", 10, 12_000 if receiver == "caller" else 0)
+    await_lack_of_room(worker, run)
+    if remedy == "store":
+        worker.end()
+        site.worker(store=site.folder)
+    else:
+        set_limit(site, "history-bytes", 8 << 20)
+    assert result(run) == items and keyed(site) == list("0123456789")
+
+
+def test_one_large_result_waits_only_for_the_other_items(site):
+    set_limit(site, "history-bytes", 512 << 10)
+    site.configure(lease=3)
+    worker, holds = site.worker(), [f"hold-{number}" for number in range(5)]
+    items = offer(site, [*range(5), "large*100000"], *holds)
+    run = site.start("many", 6)
+    await_lack_of_room(worker, run)
+    remove(site, *holds)
+    assert result(run) == items
 
 
 def test_a_failed_item_ends_the_map_after_the_running_ones_and_a_repair_continues(site):
@@ -178,7 +212,7 @@ def test_misuse_stalls_with_its_remedy(site):
     remedies = {"body": "a durable function", "id": "option id", "count": "250000 items", "limit": "1 to 1000", "progress": "2049 bytes"}
     if site.language == "python":
         remedies |= {"set": "sorted(items)", "sets": "holds a set"}
-    for kind, remedy in (remedies | {"self": "its own slot"}).items():
+    for kind, remedy in (remedies | {"self": "its own slot", "remote": "over 20 results"}).items():
         assert remedy in site.stall(site.start("misuses", kind)).message
     assert not site.ledger()
 

@@ -88,7 +88,7 @@ class Run(RunState):
     def start(self, started: pb.WorkflowExecutionStartedEventAttributes, make_context: Callable[["Run"], object]) -> None:
         self.original_id, self.queue = started.original_execution_run_id, started.task_queue.name
         self.first_run_id = self.original_id
-        if self.has_store and started.HasField("parent_workflow_execution"):
+        if started.HasField("parent_workflow_execution"):
             # A part of a message would keep the whole history in memory.
             self.parent = pb.WorkflowExecution.FromString(started.parent_workflow_execution.SerializeToString())
         if started.HasField("search_attributes"):

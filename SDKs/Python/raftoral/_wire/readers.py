@@ -89,13 +89,18 @@ async def _reader(channel: _Channel, run: pb.WorkflowExecution) -> _Reader:
 
 
 async def offload_readable(
-    channel: _Channel, message: Message, patience: float, done: Transferred | None = None, parent: pb.WorkflowExecution | None = None
+    channel: _Channel,
+    message: Message,
+    patience: float,
+    done: Transferred | None = None,
+    parent: pb.WorkflowExecution | None = None,
+    moves_all: bool = False,
 ) -> None:
     """Moves the large values that their runs can read. For one that cannot stay, it waits `patience` seconds for its run to begin."""
     transfers, loop = channel.transfers, asyncio.get_running_loop()
     kept: list[pb.Payload] = []
     for run, part in _deliveries(message, parent):
-        if (size := part.ByteSize()) > transfers.inline_byte_count_max:
+        if (size := part.ByteSize()) > transfers.inline_byte_count_max or moves_all:
             fits, until = size <= transfers.room, loop.time() + patience
             while (reader := await _reader(channel, run)) == "undecided" and not fits and loop.time() < until:
                 await asyncio.sleep(_POLL_SECONDS)
@@ -107,4 +112,4 @@ async def offload_readable(
             if size > transfers.payload_byte_count_max and not transfers.codec:
                 raise UsageError(f"a value of {size} bytes needs the store, but the run {run.workflow_id!r} {_REFUSALS[reader]}")
         kept += payloads_of(part, [])
-    await transfers.offload(message, patience, done, kept)
+    await transfers.offload(message, patience, done, kept, moves_all)

@@ -87,7 +87,9 @@ class Transfers:
     def is_large(self, message: Message) -> bool:
         return self.store is not None and message.ByteSize() > self.inline_byte_count_max
 
-    async def offload(self, message: Message, patience: float, done: Transferred | None = None, kept: Sequence[pb.Payload] = ()) -> None:
+    async def offload(
+        self, message: Message, patience: float, done: Transferred | None = None, kept: Sequence[pb.Payload] = (), moves_all: bool = False
+    ) -> None:
         """Replaces its large values other than `kept` by references, each once its object is durable."""
         # The readers of a stream need no store.
         is_batch = isinstance(message, pb.RecordActivityTaskHeartbeatRequest) or getattr(message, "signal_name", "") == STREAM_SIGNAL
@@ -103,7 +105,7 @@ class Transfers:
                 continue
             if (size := len(data)) > OBJECT_BYTE_COUNT_MAX:
                 values.check_size(payload, "a value", OBJECT_BYTE_COUNT_MAX)
-            if size > INLINE_BYTE_COUNT_MAX or total > self.room and size > _REFERENCE_BYTE_COUNT:
+            if size > INLINE_BYTE_COUNT_MAX or (moves_all or total > self.room) and size > _REFERENCE_BYTE_COUNT:
                 total -= size - _REFERENCE_BYTE_COUNT
                 large.append((payload, data))
         await _all(self.replace(payload, data, patience, done) for payload, data in large)

@@ -99,6 +99,9 @@ class LargeValues:
             except Exception as error:  # noqa: BLE001
                 log.warning("the run %r rejects an update or a query: %s", workflow_id, error)
 
-    async def offload(self, workflow_id: str, message: Message, parent: pb.WorkflowExecution | None = None) -> None:
+    async def offload(
+        self, workflow_id: str, message: Message, parent: pb.WorkflowExecution | None = None, moves_all: bool = False
+    ) -> None:
+        """With `moves_all`, each value moves that is larger than its reference."""
         with self.keeping(workflow_id) as done:
-            await offload_readable(self.client.channel, message, PATIENCE_SECONDS, done, parent)
+            await offload_readable(self.client.channel, message, PATIENCE_SECONDS, done, parent, moves_all)

@@ -1,5 +1,6 @@
 """One workflow task: its events go to the run, and the commands that the history lacks go back."""
 
+import copy
 import functools
 
 from .._errors import CallError, Mismatch, UsageError
@@ -16,6 +17,7 @@ from .._wire.failures import new_failure
 from .._wire.references import REFERENCE_ENCODING
 from .._wire.rules import Rules
 from .cache import Entry
+from .map_results import is_small, lack_of_room, sends_results
 from .owners import TaskOwner
 
 # The steps, children and sent signals that a run has open. Further ones wait in the worker.
@@ -111,7 +113,9 @@ class WorkflowTask:
             raise
         except BaseException as mistake:  # noqa: BLE001
             return self.fail(mistake)
-        if self.worker.client.settings.codec or self.pausing or run.has_store and self.worker.channel.transfers.is_large(completion):
+        if run.parent and sends_results(run, self.closing) and not is_small(self.worker.client, completion.ByteSize()):
+            self.runs.after(self.prepare_results(completion), self.send)
+        elif self.worker.client.settings.codec or self.pausing or run.has_store and self.worker.channel.transfers.is_large(completion):
             self.runs.after(self.prepare(completion), self.send)
         else:
             self.send(completion, None)
@@ -197,13 +201,24 @@ class WorkflowTask:
             "that with 'raftoral namespace update --max-history-events' or '--max-history-bytes', and use ctx.continue_as_new"
         )
 
-    async def prepare(self, completion: Completion) -> Completion:
+    async def prepare_results(self, completion: Completion) -> Completion:
+        client, run = self.worker.client, self.entry.run
+        prepared = await self.prepare(copy.deepcopy(completion) if run.has_store else completion)
+        error = await lack_of_room(client, run, prepared.ByteSize())
+        if error and run.has_store:
+            prepared = await self.prepare(completion, moves_all=True)
+            error = await lack_of_room(client, run, prepared.ByteSize())
+        if error:
+            raise error
+        return prepared
+
+    async def prepare(self, completion: Completion, moves_all: bool = False) -> Completion:
         if self.pausing:
             await self.worker.client.require_pauses(f"the step {self.pausing.id}", self.worker.lease, self.pausing.is_bound)
         run = self.entry.run
         # A worker of release 0.5 may take over a run of format 1, and cannot read references.
         if run.has_store and run.rules.format > 1:
-            await self.runs.large.offload(run.workflow_id, completion, run.parent)
+            await self.runs.large.offload(run.workflow_id, completion, run.parent, moves_all)
         return await self.encode(completion) if self.worker.client.settings.codec or run.has_store else completion
 
     async def encode(self, completion: Completion) -> Completion:

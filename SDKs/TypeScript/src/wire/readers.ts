@@ -96,7 +96,7 @@ export function offloadReadable(
   const { transfers } = caller.channel;
   const moves = async ([run, payloads]: Delivery): Promise<boolean> => {
     const size = sizeOf({ payloads });
-    if (size <= transfers.inlineByteCountMax) return false;
+    if (size <= transfers.inlineByteCountMax && !effort.movesAll) return false;
     const fits = size <= transfers.room;
     const until = performance.now() + effort.patience;
     let reader = await readerOf(caller, run);

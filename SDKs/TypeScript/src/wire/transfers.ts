@@ -44,6 +44,8 @@ export class Transferred {
 }
 
 export interface Effort {
+  /** Each value moves that is larger than its reference. */
+  movesAll?: boolean;
   /** For how many milliseconds a transfer is retried after its first failure. */
   patience: number;
   done?: Transferred;
@@ -95,7 +97,7 @@ export class Transfers {
     effort: Effort,
     keep?: (message: unknown) => Promise<Payload[]>,
   ): Promise<Buffer> {
-    if (!this.isLarge(data)) return data;
+    if (!effort.movesAll && !this.isLarge(data)) return data;
     const message = decode(name, data);
     // The readers of a stream need no store.
     if (name === "RecordActivityTaskHeartbeatRequest" || (message as unknown as Fields).signalName === STREAM_SIGNAL) return data;
@@ -106,7 +108,7 @@ export class Transfers {
     let total = sized.reduce((sum, { size }) => sum + size, 0);
     for (const { one, size } of sized.sort((a, b) => b.size - a.size)) {
       if (kept.has(one)) continue;
-      if (size <= (total > this.room ? REFERENCE_BYTE_COUNT : INLINE_BYTE_COUNT_MAX)) break;
+      if (size <= (effort.movesAll || total > this.room ? REFERENCE_BYTE_COUNT : INLINE_BYTE_COUNT_MAX)) break;
       checkSize(size, "a value", OBJECT_BYTE_COUNT_MAX);
       total -= size - REFERENCE_BYTE_COUNT;
       large.push(one);

@@ -100,11 +100,11 @@ export class LargeValues {
     for (const query of Object.values(task.queries)) await this.loadRequest(workflowId, "WorkflowQuery", query);
   }
 
-  async sealCompletion(run: Run, whole: Buffer): Promise<Buffer> {
+  async sealCompletion(run: Run, whole: Buffer, movesAll = false): Promise<Buffer> {
     const { client } = this;
     const name = "RespondWorkflowTaskCompletedRequest";
     // A worker of release 0.5 may take over a run of format 1, and cannot read references.
-    const rest = run.rules.format > 1 ? await this.offload(run.workflowId, name, whole, run.parent) : whole;
+    const rest = run.rules.format > 1 ? await this.offload(run.workflowId, name, whole, run.parent, movesAll) : whole;
     const data = await client.seal("RespondWorkflowTaskCompleted", rest, true);
     // The server would fail the run for what has stayed and is too large.
     const completion = decode(name, data);
@@ -114,7 +114,7 @@ export class LargeValues {
     return data;
   }
 
-  offload(workflowId: string, name: keyof Messages, data: Buffer, parent?: WorkflowExecution): Promise<Buffer> {
-    return this.keeping(workflowId, (effort) => offloadReadable(this.client, name, data, effort, parent));
+  offload(workflowId: string, name: keyof Messages, data: Buffer, parent?: WorkflowExecution, movesAll = false): Promise<Buffer> {
+    return this.keeping(workflowId, (effort) => offloadReadable(this.client, name, data, { ...effort, movesAll }, parent));
   }
 }

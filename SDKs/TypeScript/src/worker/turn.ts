@@ -20,6 +20,7 @@ import type { Table } from "../wire/tables";
 import type { Cache, Entry } from "./cache";
 import { type Disturbances, expose, RECURRENCE_MILLISECONDS_MAX } from "./disturbances";
 import type { LargeValues } from "./large";
+import { lackOfRoom, sendsResults } from "./map-results";
 
 // The steps, children and sent signals that a run has open. Further ones wait in the worker.
 const OPEN_WORK_COUNT_MAX = 1_000;
@@ -133,7 +134,8 @@ export class Turn {
       const { run } = this.entry;
       const whole = client.encode(COMPLETE, completion, common);
       const isLarge = run.hasStore && client.channel.transfers.isLarge(whole);
-      const data = await (isLarge ? runs.large.sealCompletion(run, whole) : client.seal(COMPLETE, whole));
+      let data = await (isLarge ? runs.large.sealCompletion(run, whole) : client.seal(COMPLETE, whole));
+      if (run.parent && sendsResults(run, this.closing)) data = await this.fitResults(whole, data);
       sent = performance.now();
       const options = { timeout: COMPLETION_MILLISECONDS, patience: worker.app.lease };
       if (this.eagerCount && client.limits.pausesSteps) {
@@ -151,6 +153,18 @@ export class Turn {
     worker.steps.reservedCount -= this.eagerCount;
     runs.turns.delete(runId);
     if (this.next) runs.take(this.next.task, this.next.sent);
+  }
+
+  private async fitResults(whole: Buffer, sealed: Buffer): Promise<Buffer> {
+    const { run } = this.entry;
+    let data = sealed;
+    let error = await lackOfRoom(this.worker.client, run, data.length);
+    if (error && run.hasStore) {
+      data = await this.runs.large.sealCompletion(run, whole, true);
+      error = await lackOfRoom(this.worker.client, run, data.length);
+    }
+    if (error) throw error;
+    return data;
   }
 
   private async load(): Promise<api.HistoryEvent[]> {

@@ -15,8 +15,9 @@ from .plan import Plan, limits_of, relearn_limits
 from .window import Member, Window
 
 # No batch begins whose results would fill a history beyond this part of its bytes.
-# Results cannot be held back, and a server terminates a run at its limit.
 HISTORY_SHARE_MAX = 0.8
+# References to a store still fit after results have taken all that they may.
+_SHARE_WITH_STORE_MAX = 0.93
 
 
 @dataclasses.dataclass
@@ -108,7 +109,8 @@ class Batches(Window):
 
     def check_room(self) -> None:
         expected_byte_count = 0 if self.run.has_store else self.largest_byte_count * len(self.batches)
-        if self.run.room.byte_count + expected_byte_count > HISTORY_SHARE_MAX * limits_of(self.run).history_bytes:
+        share = _SHARE_WITH_STORE_MAX if self.run.has_store else HISTORY_SHARE_MAX
+        if self.run.room.byte_count + expected_byte_count > share * limits_of(self.run).history_bytes:
             relearn_limits(self.run)
             self.run.refuse(
                 f"the history has {self.run.room.byte_count} bytes, which is too near its limit for more results of {self.id}: "

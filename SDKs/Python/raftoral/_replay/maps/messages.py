@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import hashlib
+import re
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
@@ -15,6 +16,8 @@ from ..._wire import values
 # The type of a batch, and the name of the signals in both directions.
 MAP_NAME = "raftoral/map"
 MAP_FORMAT = 1
+# An item knows its batch by the id of its parent, also after continue-as-new.
+BATCH_ID = re.compile(r"map-[0-9a-f-]{36}-from-\d+")
 Start = pb.StartChildWorkflowExecutionCommandAttributes
 
 

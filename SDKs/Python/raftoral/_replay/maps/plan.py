@@ -28,6 +28,10 @@ BATCH_ITEM_COUNT_MIN = 500
 _BATCH_COUNT = 100
 # An item adds up to 9 events to its batch. The rest is for signals and cancellations.
 _EVENTS_OF_ITEM = 20
+# A batch has at most one item for so many bytes of its history's limit, so that small results always fit.
+HISTORY_BYTES_OF_ITEM = 16 << 10
+# The running items of a remote function fit into this part of a history, even with the largest results.
+_REMOTE_SHARE_MAX = 0.8
 BUNDLE_BYTE_COUNT_MAX = 512 << 10
 # A batch begins no further item once its results have this size.
 RESULT_BYTE_COUNT_MAX = 4 << 20
@@ -66,6 +70,13 @@ def _check(run: Run, function: Definition, items: object, limit: object) -> None
     is_recursive = function.name == run.function.name and not run.is_replaying
     if is_recursive and any(setting.function == function.name for setting in function._app._limits.settings):
         run.refuse(f"{function.name} has a limit, so its items could wait for its own slot: map another function, or use ctx.child")
+    # Another SDK does not hold its results back.
+    remote_limit_max = max(int(_REMOTE_SHARE_MAX * limits_of(run).history_bytes / limits_of(run).payload_bytes), 1)
+    if function._is_remote and limit > remote_limit_max and not run.is_replaying:
+        run.refuse(
+            f"{function.name} is remote, so over {remote_limit_max} results at a time could overrun a history: "
+            "lower the limit, or map a function of this app that calls it with ctx.child"
+        )
     if isinstance(items, set | frozenset):
         run.refuse("a set has another order in each process: give ctx.map sorted(items)")
 
@@ -114,7 +125,8 @@ def _record(run: Run, map_id: str, count: int, digest: str, limit: int) -> dict[
     if run.is_replaying and run.rules.is_strict:
         run.refuse(f"the run has passed {map_id} without it: restore the former code, or guard the change with ctx.patched")
     limits = limits_of(run)
-    size = min(max(BATCH_ITEM_COUNT_MIN, math.ceil(count / _BATCH_COUNT)), max(limits.history_events // _EVENTS_OF_ITEM, 1))
+    size_max = min(limits.history_events // _EVENTS_OF_ITEM, limits.history_bytes // HISTORY_BYTES_OF_ITEM)
+    size = min(max(BATCH_ITEM_COUNT_MIN, math.ceil(count / _BATCH_COUNT)), max(size_max, 1))
     record = {
         "count": count, "digest": digest, "limit": limit, "size": size,
         "bundleBytes": min(BUNDLE_BYTE_COUNT_MAX, limits.payload_bytes // 4, limits.history_bytes // 16),

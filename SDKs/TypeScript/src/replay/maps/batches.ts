@@ -11,8 +11,9 @@ import { limitsOf, type Plan } from "./plan";
 import { Member, Window } from "./window";
 
 // No batch begins whose results would fill a history beyond this part of its bytes.
-// Results cannot be held back, and a server terminates a run at its limit.
 const HISTORY_SHARE_MAX = 0.8;
+// References to a store still fit after results have taken all that they may.
+const SHARE_WITH_STORE_MAX = 0.93;
 
 interface Batch {
   first: number;
@@ -109,7 +110,8 @@ export class Batches extends Window {
   checkRoom(): void {
     const { byteCount } = this.run.room;
     const expectedByteCount = this.run.hasStore ? 0 : this.largestByteCount * this.batches.size;
-    if (byteCount + expectedByteCount <= HISTORY_SHARE_MAX * limitsOf(this.run).historyBytes) return;
+    const share = this.run.hasStore ? SHARE_WITH_STORE_MAX : HISTORY_SHARE_MAX;
+    if (byteCount + expectedByteCount <= share * limitsOf(this.run).historyBytes) return;
     if (![...this.parts].some((part) => part instanceof Member && !part.eventId)) return;
     this.run.host.client?.learnLimits();
     this.run.refuse(

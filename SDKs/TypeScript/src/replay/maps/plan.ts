@@ -22,6 +22,10 @@ const BATCH_ITEM_COUNT_MIN = 500;
 const BATCH_COUNT = 100;
 // An item adds up to 9 events to its batch. The rest is for signals and cancellations.
 const EVENTS_OF_ITEM = 20;
+/** A batch has at most one item for so many bytes of its history's limit, so that small results always fit. */
+export const HISTORY_BYTES_OF_ITEM = 16 << 10;
+// The running items of a remote function fit into this part of a history, even with the largest results.
+const REMOTE_SHARE_MAX = 0.8;
 const BUNDLE_BYTE_COUNT_MAX = 512 << 10;
 // A batch begins no further item once its results have this size.
 const RESULT_BYTE_COUNT_MAX = 4 << 20;
@@ -57,6 +61,14 @@ function checkedItems(run: Run, fn: Startable, items: Iterable<unknown>, limit: 
   // A server lends a parent's slot only to its own child. The items are those of a batch.
   if (fn.name === run.name && !run.isReplaying && (fn.declared.limit || fn.declared.limitPerKey))
     run.refuse(`${fn.name} has a limit, so its items could wait for its own slot: map another function, or use ctx.child`);
+  // Another SDK does not hold its results back.
+  const remoteLimitMax = Math.max(Math.floor((REMOTE_SHARE_MAX * limitsOf(run).historyBytes) / limitsOf(run).payloadBytes), 1);
+  if (!fn.body && limit > remoteLimitMax && !run.isReplaying) {
+    run.refuse(
+      `${fn.name} is remote, so over ${remoteLimitMax} results at a time could overrun a history: ` +
+        "lower the limit, or map a function of this app that calls it with ctx.child",
+    );
+  }
   const listed: unknown[] = [];
   for (const item of items) {
     if (listed.push(item) > ITEM_COUNT_MAX)
@@ -109,11 +121,12 @@ function recordOf(run: Run, id: string, count: number, digest: string, limit: nu
     run.refuse(`the run has passed ${id} without it: restore the former code, or guard the change with ctx.patched`);
   const { historyEvents, historyBytes, payloadBytes } = limitsOf(run);
   const wantedSize = Math.max(BATCH_ITEM_COUNT_MIN, Math.ceil(count / BATCH_COUNT));
+  const sizeMax = Math.floor(Math.min(historyEvents / EVENTS_OF_ITEM, historyBytes / HISTORY_BYTES_OF_ITEM));
   const record = {
     count,
     digest,
     limit,
-    size: Math.min(wantedSize, Math.max(Math.floor(historyEvents / EVENTS_OF_ITEM), 1)),
+    size: Math.min(wantedSize, Math.max(sizeMax, 1)),
     bundleBytes: Math.floor(Math.min(BUNDLE_BYTE_COUNT_MAX, payloadBytes / 4, historyBytes / 16)),
     resultBytes: Math.floor(Math.min(RESULT_BYTE_COUNT_MAX, historyBytes / 12)),
   };

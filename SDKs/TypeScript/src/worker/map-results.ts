@@ -1,0 +1,57 @@
+// Holds the results of a map back while their receiver lacks room: the server would record them, and terminate it at its limit.
+// Each running item or batch may take an equal part of its parent's free bytes, so all can send at once without agreeing.
+// A part grows when the others end with less. No command depends on this, so it is no part of the history format.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Client } from "../client/client";
+import { type CallError, UsageError } from "../errors";
+import { BATCH_ID, MAP_NAME } from "../replay/maps/messages";
+import { HISTORY_BYTES_OF_ITEM } from "../replay/maps/plan";
+import type { Run } from "../replay/run";
+import type { Init } from "../wire/protobuf";
+import { type Command, CommandType, PendingWorkflowTaskState } from "../wire/schema";
+
+// Results may fill a history up to this part of its limit. The rest is for small ones, which are sent unchecked.
+const RECEIVER_SHARE_MAX = 0.85;
+const SMALL_BYTE_COUNT = 1 << 10;
+// The bound for a batch, which records each result again when it sends it, and for a parent with a full buffer.
+const HISTORY_SHARE_MAX = 0.94;
+// What may arrive during a workflow task. The size of the history includes it only afterwards.
+const BUFFERED_BYTE_COUNT_MAX = 2 << 20;
+// The pauses before each look at a parent whose workflow task hides its size.
+const PAUSE_MILLISECONDS = [0, 20, 100, 500];
+
+export function sendsResults(run: Run, closing?: Init<Command>): boolean {
+  if (run.name === MAP_NAME) return !run.ownMaps().windows.size;
+  const isEnd = closing !== undefined && closing.commandType !== CommandType.CONTINUE_AS_NEW_WORKFLOW_EXECUTION;
+  return isEnd && BATCH_ID.test(run.parent?.workflowId ?? "");
+}
+
+/** The error for which the run must stall, instead of sending so many bytes. */
+export async function lackOfRoom(client: Client, run: Run, byteCount: number): Promise<UsageError | undefined> {
+  const { historyBytes } = client.limits;
+  if (byteCount <= Math.max(SMALL_BYTE_COUNT, historyBytes / HISTORY_BYTES_OF_ITEM)) return undefined;
+  const isFull = run.name === MAP_NAME && run.room.byteCount + byteCount > HISTORY_SHARE_MAX * historyBytes;
+  if (!isFull && (await fitsParent(client, run, byteCount))) return undefined;
+  client.learnLimits();
+  return new UsageError(
+    `the history of '${(isFull ? run : run.parent)?.workflowId}' is too near its limit for more results of ${byteCount} bytes. ` +
+      "If this lasts, give the workers a store, or raise the limit with 'raftoral namespace update --max-history-bytes'",
+  );
+}
+
+async function fitsParent(client: Client, run: Run, byteCount: number): Promise<boolean> {
+  for (const pause of PAUSE_MILLISECONDS) {
+    if (pause) await sleep(pause);
+    const parent = await client
+      .ask("DescribeWorkflowExecution", { execution: { workflowId: run.parent?.workflowId } })
+      .catch((error: CallError) => (error.code === "NOT_FOUND" ? undefined : Promise.reject(error)));
+    if (!parent || parent.workflowExecutionInfo.closeTime.seconds) return true;
+    const senderCount = parent.pendingChildren.filter((child) => child.workflowTypeName === run.name).length || 1;
+    const total = parent.workflowExecutionInfo.historySizeBytes + senderCount * byteCount;
+    if (total > RECEIVER_SHARE_MAX * client.limits.historyBytes) return false;
+    const isBuffering = parent.pendingWorkflowTask.state === PendingWorkflowTaskState.STARTED;
+    if (!isBuffering || total + BUFFERED_BYTE_COUNT_MAX <= HISTORY_SHARE_MAX * client.limits.historyBytes) return true;
+  }
+  return false;
+}

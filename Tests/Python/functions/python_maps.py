@@ -53,6 +53,16 @@ async def many(ctx, limit, padding=0):
 
 
 @app.function
+async def tagged(ctx, item: dict[str, set[str]]) -> str:
+    return await ctx.step(work, "".join(sorted(item["tags"])))
+
+
+@app.function
+async def many_tagged(ctx, words):
+    return await ctx.map(tagged, [{"tags": set(word)} for word in words], limit=1)
+
+
+@app.function
 async def guarded(ctx, limit):
     items = await ctx.step(listed)
     async with ctx.saga() as undo:
@@ -65,7 +75,7 @@ async def misuses(ctx, kind):
     if kind == "progress":
         ctx.set_progress("x" * 2_047)
     if kind in ("set", "sets"):
-        await ctx.map(app.remote("one", queue=app.queue), {"a", "b"} if kind == "set" else [{"tags": {"a", "b"}}], limit=1)
+        await ctx.map(app.remote("one", queue=app.queue), {"a", "b"} if kind == "set" else [{"stops": {"a", "b"}, "route": ["b", "a"]}], limit=1)
     function = {"body": work, "self": misuses, "id": one.options(id="one"), "remote": app.remote("one", queue=app.queue)}.get(kind, one)
     await ctx.map(function, ["a"] * (250_001 if kind == "count" else 1), limit={"limit": 1_001, "remote": 21}.get(kind, 1))
 

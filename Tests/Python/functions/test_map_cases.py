@@ -191,6 +191,19 @@ def test_keys_follow_the_items_through_a_reset_that_finds_others(site):
     record(site, "reset")
 
 
+@pytest.mark.parametrize("language", ["python"])
+def test_items_with_sets_keep_their_keys_in_another_process(site, monkeypatch):
+    monkeypatch.setenv("PYTHONHASHSEED", "1")
+    worker, words = site.worker(), ["abcdefgh", "abcdefgh", "ijklmnop"]
+    assert result(run := site.start("many_tagged", words)) == words
+    worker.end()
+    monkeypatch.setenv("PYTHONHASHSEED", "2")
+    site.worker()
+    site.reset(run)
+    site.await_effect("-ijklmnop", 2)
+    assert keyed(site) == words
+
+
 @pytest.mark.parametrize("change", ["reverse", pytest.param("empty", marks=pytest.mark.variant)])
 def test_changed_items_stall_even_a_lax_run_and_another_limit_does_not(site, change):
     site.configure(strict=False, lease=3)

@@ -1,5 +1,6 @@
 """Sets within values. They are stored as lists, whose order can differ in each process."""
 
+import collections
 import contextlib
 import dataclasses
 import json
@@ -19,15 +20,16 @@ _SEED = "" if sys.flags.ignore_environment else os.environ.get("PYTHONHASHSEED",
 HAS_FIXED_SEED = not sys.flags.hash_randomization or _SEED.isdecimal() and int(_SEED) > 0
 
 
-def sets_in(root: object) -> Iterator[set[object] | frozenset[object]]:
+def _sets_in(root: object) -> Iterator[set[object] | frozenset[object]]:
     pending: list[Any] = [root]
     seen = set()
     while pending:
         if isinstance(value := pending.pop(), str | bytes | int | float) or id(value) in seen:
             continue
-        seen.add(id(value))
         if isinstance(value, set | frozenset):
             yield value
+        else:
+            seen.add(id(value))
         pending += _parts(value)
 
 
@@ -46,23 +48,44 @@ def _has_fixed_hash(value: object) -> bool:
     return not isinstance(value, str | bytes) and bool(parts := _parts(value)) and all(map(_has_fixed_hash, parts))
 
 
-def _ordered(node: Any, sets: set[str] | None = None) -> Any:
-    """Sorts the lists that have the members of one of the sets, or with None all lists."""
+def _ordered(node: Any, sets: collections.Counter[str] | None = None) -> Any:
+    """Sorts the lists that have the members of one of the sets, and counts those down. With None, it sorts all lists."""
     if isinstance(node, dict):
         return {key: _ordered(one, sets) for key, one in node.items()}
     if not isinstance(node, list):
         return node
     members = [_ordered(one, sets) for one in node]
-    return sorted(members, key=json.dumps) if sets is None or json.dumps(_ordered(node)) in sets else members
+    if sets is not None:
+        if (text := json.dumps(_ordered(node))) not in sets:
+            return members
+        sets[text] -= 1
+    return sorted(members, key=json.dumps)
+
+
+def _text_of(members: set[object] | frozenset[object]) -> str:
+    return json.dumps(_ordered(json.loads(values.to_json(list(members)))))
+
+
+def canonical(data: bytes, original: object) -> bytes | None:
+    """The stored data in one form for all processes. None unless each set is found in it as exactly one list."""
+    if b"[" not in data:
+        return data
+    try:
+        sets = collections.Counter(_text_of(one) for one in _sets_in(original) if len(one) > 1)
+    except Unstorable:
+        return None
+    if sets:
+        data = json.dumps(_ordered(json.loads(data), sets)).encode()
+    return None if any(sets.values()) else data
 
 
 def with_sorted_sets(packed: pb.Payloads, original: object) -> pb.Payloads:
     """For a digest. A set of numbers has one order everywhere, and keeps the digest that release 0.5 gave it."""
-    sets = set()
-    for one in sets_in(original) if any(b"[" in payload.data for payload in packed.payloads) else ():
+    sets: collections.Counter[str] = collections.Counter()
+    for one in _sets_in(original) if any(b"[" in payload.data for payload in packed.payloads) else ():
         if len(one) > 1 and not _has_fixed_hash(one):
             with contextlib.suppress(Unstorable):
-                sets.add(json.dumps(_ordered(json.loads(values.to_json(list(one))))))
+                sets[_text_of(one)] += 1
     if not sets:
         return packed
     ordered = pb.Payloads(payloads=packed.payloads)

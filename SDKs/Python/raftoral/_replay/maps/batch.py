@@ -25,7 +25,7 @@ class _Items(Window):
 
     def __init__(self, run: Run, plan: dict[str, Any], payloads: list[pb.Payload]) -> None:
         super().__init__(run, "items")
-        self.plan = plan
+        self.plan, self.keys = plan, uuid.UUID(plan["keys"])
         self.template, *self.entries = (payload.data for payload in payloads)
         self.results: dict[int, pb.Payload] = {}
 
@@ -41,8 +41,9 @@ class _Items(Window):
     def begin(self, index: int) -> None:
         # Encoded messages merge when they are joined.
         start, number = Start.FromString(self.template + self.entries[index]), self.plan["first"] + index
-        name = f"item {item_digest(start.workflow_type.name, start.input).hex()} {start.control or 1}"
-        values.put(str(uuid.uuid5(uuid.UUID(self.plan["keys"]), name)), start.header.fields[KEYS_HEADER])
+        digest, _, count = start.control.rpartition(" ")
+        name = f"item {digest or item_digest(start.workflow_type.name, start.input.payloads[0].data).hex()} {count or 1}"
+        values.put(str(uuid.uuid5(self.keys, name)), start.header.fields[KEYS_HEADER])
         start.workflow_id += f"-{number}"
         Member(self, f"item {number}", index, start)
 

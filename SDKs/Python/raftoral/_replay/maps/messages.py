@@ -41,9 +41,9 @@ def fitting_count(byte_counts: Sequence[int], byte_count_max: int) -> int:
     return len(byte_counts)
 
 
-def item_digest(name: str, packed: pb.Payloads) -> bytes:
+def item_digest(name: str, data: bytes) -> bytes:
     """It omits the notes and the defaults of further parameters, which a deploy may change."""
-    return hashlib.sha256(b"%b\0%b" % (name.encode(), packed.payloads[0].data)).digest()[:16]
+    return hashlib.sha256(b"%b\0%b" % (name.encode(), data)).digest()[:16]
 
 
 @dataclasses.dataclass

@@ -13,7 +13,7 @@ from ..._wire import values
 from ..._wire.flow_keys import key_attribute
 from ..._wire.messages import duration
 from ..._wire.rules import FORMAT_2
-from ..._wire.sets import sets_in
+from ..._wire.sets import canonical
 from ..calls import child_key
 from ..definitions import Definition
 from ..run import Run
@@ -97,13 +97,18 @@ def plan_map(run: Run, function: Definition, items: Iterable[object], limit: int
     occurrences, whole = run.maps.occurrences, hashlib.sha256()
     for index, item in enumerate(listed):
         packed = run.stored(rules.pack_arguments, function._parameters, (item,), {}, what=f"the item of {name}#{index}")
-        if b"[" in packed.payloads[0].data and next(sets_in(item), None) is not None:
-            run.refuse(f"item {index} of {map_id} holds a set, so each process would give it other keys: use a sorted list, or an id")
-        whole.update(digest := item_digest(name, packed))
+        if (data := canonical(stored := packed.payloads[0].data, item)) is None:
+            run.refuse(
+                f"item {index} of {map_id} holds a set that is not stored as exactly one list of its members, "
+                "so its keys could differ in each process: use a sorted list, or an id"
+            )
+        whole.update(digest := item_digest(name, data))
         count = occurrences[digest] = occurrences.get(digest, 0) + 1
         key = child_key(run, function, (item,), {})
         attributes = None if key is None else {"indexed_fields": key_attribute(key)}
-        entry = Start(input=packed, control=str(count) if count > 1 else "", search_attributes=attributes)
+        # A batch cannot tell a set from a list, so it gets the digest of such an item.
+        control = f"{digest.hex()} {count}" if data != stored else str(count) if count > 1 else ""
+        entry = Start(input=packed, control=control, search_attributes=attributes)
         plan.entries.append(entry.SerializeToString())
         plan.byte_counts.append(packed.ByteSize())
     plan.record = _record(run, map_id, len(listed), whole.hexdigest(), limit)

@@ -4,7 +4,7 @@ const assert = require("node:assert");
 const { appendFileSync, existsSync } = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { inspect } = require("node:util");
-const { App, Cancelled, Failed } = require("raftoral");
+const { App, Cancelled, Failed, RunFailed } = require("raftoral");
 
 const OPTIONS = JSON.parse(process.argv[2]);
 const app = new App(OPTIONS.queue, { lease: 1000 * OPTIONS.lease, build: OPTIONS.build });
@@ -333,8 +333,20 @@ const effect = (node) => async (attempt) => {
   await sleep(1000 * (node.seconds ?? 0), undefined, { signal: attempt.signal });
   if (node.fails || attempt.number <= node.stumbles) throw node.fails ? new Failed(node.name) : new Error("try again");
   if (node.declines) throw new Failed("declined", { type: "Declined", details: [node.name, attempt.number] });
-  return [node.name, attempt.number];
+  return loaded(cargoOf(node), [node.name, attempt.number]);
 };
+
+// A text that is too large for the history.
+const cargoOf = (node) => node.large && node.name.padEnd(140_000, ".");
+const loaded = (cargo, value = null) => (cargo ? { cargo, value } : value);
+const unloaded = (node) => (result) => (result.cargo === cargoOf(node) ? result.value : "damaged");
+const checked = (node, promise) => (node.large ? promise.then(unloaded(node)) : promise);
+const inputsOf = (node) => node.parts.map((part) => (node.large ? { ...part, cargo: cargoOf(node) } : part));
+
+const stepQueue = OPTIONS.limits && app.stepQueue(`${OPTIONS.queue}-steps`, { limit: 20, rate: 500 });
+const delegate = (ctx, part) => ctx.child(generated.options({ id: `${ctx.id}/part` }), part);
+const generatedLimited =
+  OPTIONS.limits && app.function("generated_limited", delegate, { key: (_, group) => group, limit: 20, limitPerKey: 1 });
 
 const declined = (error) => (error.type === "Declined" ? error.details : Promise.reject(error));
 
@@ -348,16 +360,30 @@ const generated = app.function("generated", async (ctx, program) => {
   async function run(node) {
     const { kind, name, parts } = node;
     if (node.shows) ctx.setProgress({ step: name });
-    if (node.declines) return ctx.step(name, effect(node), options).catch(declined);
-    if (kind === "step") return ctx.step(name, effect(node), options);
+    const stepOptions = node.queued ? { ...options, queue: stepQueue } : options;
+    if (node.declines) return ctx.step(name, effect(node), stepOptions).catch(declined);
+    if (kind === "step") return checked(node, ctx.step(name, effect(node), stepOptions));
     if (kind === "sleep") return ctx.sleep(1000 * node.seconds);
     if (kind === "signal") return ctx.receive(name);
     if (kind === "map") {
-      const items = parts.map((part) => ({ parent: ctx.id, part }));
-      return ctx.map(generatedItem, items, { limit: node.limit });
+      const items = inputsOf(node).map((part) => ({ parent: ctx.id, part }));
+      const results = await ctx.map(generatedItem, items, { limit: node.limit });
+      return node.large ? results.map(unloaded(node)) : results;
     }
+    if (kind === "limited")
+      return each(parts, (part) => ctx.child(generatedLimited.options({ id: `${ctx.id}/${part.name}` }), part, ctx.id));
+    if (kind === "cancel") {
+      const child = ctx.child(generated.options({ id: `${ctx.id}/${name}` }), { kind: "cancelled" });
+      return child.catch((error) => (error instanceof RunFailed ? error.type : Promise.reject(error)));
+    }
+    if (kind === "cancelled") {
+      await ctx.child(generated.options({ id: `${ctx.id}/cancels` }), { kind: "cancels", target: ctx.id });
+      return ctx.receive("never");
+    }
+    if (kind === "cancels") return ctx.cancel(node.target);
     const labels = node.labelled && { attributes: { Node: name } };
-    if (kind === "child") return ctx.child(generated.options({ id: `${ctx.id}/${name}`, ...labels }), parts[0]);
+    if (kind === "child")
+      return checked(node, ctx.child(generated.options({ id: `${ctx.id}/${name}`, ...labels }), inputsOf(node)[0]));
     if (kind === "all") return each(parts, run);
     if (kind === "race")
       return run({ kind: "step", name: `${name}:${await ctx.race(parts.map((part) => () => run(part).then(() => part.name)))}` });
@@ -369,7 +395,7 @@ const generated = app.function("generated", async (ctx, program) => {
     for (const part of parts) results.push(await run(part));
     return results;
   }
-  return run(program);
+  return program.cargo ? loaded(program.cargo, await run(program)) : run(program);
 });
 
 if (OPTIONS.every) app.function("regular", (ctx) => ctx.step("note", note("regular")), { schedule: OPTIONS.every });

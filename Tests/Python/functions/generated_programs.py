@@ -15,6 +15,9 @@ class Generator:
     def node(self, kind, **fields):
         if self.has_new_calls and kind == "step":
             fields |= {"shows": self.random.random() < 0.3, "declines": not fields.get("fails") and self.random.random() < 0.2}
+            fields["queued"] = self.random.random() < 0.15
+        if self.has_new_calls and kind in ("step", "child", "map"):
+            fields["large"] = self.random.random() < 0.08
         if self.has_new_calls and kind == "child":
             fields["labelled"] = self.random.random() < 0.5
         return {"kind": kind, "name": f"{kind}{next(self.numbers)}", **fields}
@@ -24,12 +27,16 @@ class Generator:
 
     def part(self, depth, is_child):
         random = self.random
-        nested = ["child", "all", "race", "saga"] + ["map"] * self.has_new_calls
+        nested = ["child", "all", "race", "saga"] + ["map", "limited", "cancel"] * self.has_new_calls
         match kind := random.choice(["step", "step", "sleep"] + ["signal"] * (not is_child) + nested * (depth > 0)):
             case "step" | "sleep" | "signal":
                 return self.node(kind, seconds=0.01 + random.random() / 5, stumbles=int(random.random() < 0.1))
             case "all" | "race":
                 return self.node(kind, parts=[self.sequence(depth - 1, is_child) for _ in range(2)])
+            case "cancel":
+                return self.node(kind)
+            case "limited":
+                return self.node(kind, parts=[self.node("sequence", parts=[self.node("step", seconds=0.05), self.node("step")]) for _ in range(2)])
             case "map":
                 return self.node(kind, limit=random.randint(1, 2), parts=[self.part(depth - 1, True) for _ in range(random.randint(0, 3))])
         block = self.sequence(depth - 1, is_child or kind == "child")
@@ -105,6 +112,13 @@ class Judge:
                 return node["name"]
             case "race":
                 return self.expected({"kind": "step", "name": f"{node['name']}:{self.winners(node)[0]['name']}"})
+            case "cancel":
+                return "Cancelled"
+            case "limited":
+                # The first entry of a step precedes its completion, whatever other attempts write later.
+                order = list(self.attempts)
+                first, second = sorted([order.index(step["name"]) for step in part["parts"]] for part in node["parts"])
+                assert max(first) < min(second), f"the children of {node} have overlapped"
             case "saga" if fails(node):
                 return "compensated"
             case "saga" | "child":

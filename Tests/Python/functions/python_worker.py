@@ -526,7 +526,28 @@ async def effect(node):
         raise Failed(node["name"]) if node.get("fails") else OSError("try again")
     if node.get("declines"):
         raise Declined(node["name"], attempt().number)
-    return [node["name"], attempt().number]
+    return loaded(cargo_of(node), [node["name"], attempt().number])
+
+
+def cargo_of(node):
+    """A text that is too large for the history."""
+    return node["name"].ljust(140_000, ".") if node.get("large") else None
+
+
+def loaded(cargo, value):
+    return {"cargo": cargo, "value": value} if cargo else value
+
+
+def unloaded(node, result):
+    return result if not node.get("large") else result["value"] if result["cargo"] == cargo_of(node) else "damaged"
+
+
+if OPTIONS.get("limits"):
+    STEP_QUEUE = app.step_queue(f"{app.queue}-steps", limit=20, rate=500)
+
+    @app.function(key=lambda part, *, group: group, limit=20, limit_per_key=1)
+    async def generated_limited(ctx, part, *, group):
+        return await ctx.child(generated.options(id=f"{ctx.id}/part"), part)
 
 
 @app.function
@@ -542,24 +563,42 @@ async def generated(ctx, program):
     def options(node):
         return {"name": node["name"], "attempts": 100, "backoff": 0.05, "backoff_max": 1}
 
+    def inputs(node):
+        return [part | {"cargo": cargo_of(node)} if node.get("large") else part for part in node["parts"]]
+
     async def do(node):
         match node["kind"]:
             case "step":
                 if node.get("shows"):
                     ctx.set_progress({"step": node["name"]})
+                queue = {"queue": STEP_QUEUE} if node.get("queued") else {}
                 try:
-                    return await ctx.options(**options(node)).step(effect, node)
+                    return unloaded(node, await ctx.options(**options(node), **queue).step(effect, node))
                 except Declined as error:
                     return [error.name, error.number]
             case "map":
-                return await ctx.map(generated_item, [{"parent": ctx.id, "part": part} for part in node["parts"]], limit=node["limit"])
+                items = [{"parent": ctx.id, "part": part} for part in inputs(node)]
+                return [unloaded(node, one) for one in await ctx.map(generated_item, items, limit=node["limit"])]
+            case "limited":
+                children = [(generated_limited.options(id=f"{ctx.id}/{part['name']}"), part) for part in node["parts"]]
+                return await asyncio.gather(*(ctx.child(*child, group=ctx.id) for child in children))
+            case "cancel":
+                try:
+                    return await ctx.child(generated.options(id=f"{ctx.id}/{node['name']}"), {"kind": "cancelled"})
+                except raftoral.RunFailed as error:
+                    return error.type
+            case "cancelled":
+                await ctx.child(generated.options(id=f"{ctx.id}/cancels"), {"kind": "cancels", "target": ctx.id})
+                return await ctx.receive("never")
+            case "cancels":
+                return await ctx.cancel(node["target"])
             case "sleep":
                 return await ctx.sleep(node["seconds"])
             case "signal":
                 return await ctx.receive(node["name"])
             case "child":
                 labels = {"attributes": {"Node": node["name"]}} if node.get("labelled") else {}
-                return await ctx.child(generated.options(id=f"{ctx.id}/{node['name']}", **labels), node["parts"][0])
+                return unloaded(node, await ctx.child(generated.options(id=f"{ctx.id}/{node['name']}", **labels), inputs(node)[0]))
             case "all":
                 return await asyncio.gather(*map(do, node["parts"]))
             case "race":
@@ -573,7 +612,7 @@ async def generated(ctx, program):
                 return "compensated"
         return [await do(part) for part in node["parts"]]
 
-    return await do(program)
+    return loaded(program.get("cargo"), await do(program))
 
 
 if OPTIONS.get("every"):
@@ -584,7 +623,7 @@ if OPTIONS.get("every"):
 
 
 async def main():
-    names = ("cache", "namespace", "grace", "queues", "slots", "tls_ca", "tls_cert", "tls_key", "token_file", "timeout")
+    names = ("cache", "namespace", "grace", "queues", "slots", "tls_ca", "tls_cert", "tls_key", "token_file", "timeout", "store")
     options = {name: OPTIONS[name] for name in names if name in OPTIONS}
     options |= {"codec": Sealing() if OPTIONS.get("sealed") else None, "transport": "grpcio" if OPTIONS["library"] else "builtin"}
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, (stop := asyncio.Event()).set)

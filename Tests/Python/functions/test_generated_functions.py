@@ -59,6 +59,8 @@ def test_generated_functions_end_rightly_under_faults(processes, language):
     groups.spread("shop", 3)
     programs = {f"run-{SEED}-{number}": Generator(drawn, has_new_calls=True).sequence(2) for number in range(COUNT)}
     with Site(processes, ",".join(node.address for node in groups.nodes), language, namespace="shop", lease=LEASE) as site:
+        (store := site.folder / "store").mkdir()
+        site.options |= {"store": store, "limits": True}
         workers = [site.worker(cache=cache) for cache in (1000, 0)]
 
         def harm(fault):
@@ -87,5 +89,6 @@ def test_generated_functions_end_rightly_under_faults(processes, language):
                 if run.id.split("/")[0] == name:
                     judge.check_listed(run, entries[name])
             assert results[name] == "cancelled" or results[name] == judge.expected(program), name
+        assert any(store.iterdir())
         assert sum(one.is_running for one in workers) == 2 and not any("TMPRL1100" in one.err.text for one in workers)
         print(f"{COUNT} runs, {list(results.values()).count('cancelled')} cancelled, {len(site.ledger())} attempts")

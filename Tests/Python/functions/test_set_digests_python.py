@@ -5,8 +5,10 @@ import os
 import subprocess
 import sys
 
+import pydantic
 from raftoral._wire import values
 from raftoral._wire.rules import digest
+from raftoral._wire.sets import canonical
 
 PROGRAM = """
 import dataclasses
@@ -36,6 +38,14 @@ def test_the_order_of_a_list_counts_and_that_of_a_set_does_not():
     found = digests("1")
     assert found == digests("2")
     assert found[0] == found[1] != found[2] == found[3]
+
+
+def test_a_set_among_the_extra_fields_of_a_model_is_sorted():
+    class Open(pydantic.BaseModel, extra="allow"):
+        pass
+
+    item = Open(tags={"a", "b"})
+    assert canonical(b'{"tags":["b","a"]}', item) == canonical(b'{"tags":["a","b"]}', item) == b'{"tags": ["a", "b"]}'
 
 
 def test_a_set_of_numbers_keeps_its_released_digest():

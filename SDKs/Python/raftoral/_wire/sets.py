@@ -38,7 +38,8 @@ def _parts(value: Any) -> list[object]:
         return list(value.values() if isinstance(value, Mapping) else value)
     declared = dataclasses.fields(value) if dataclasses.is_dataclass(value) else getattr(value, "__attrs_attrs__", ())
     names = [field.name for field in declared] or getattr(type(value), "model_fields", [])
-    return [getattr(value, name, None) for name in names]
+    extra = getattr(value, "__pydantic_extra__", None) or {}
+    return [*(getattr(value, name, None) for name in names), *extra.values()]
 
 
 def _has_fixed_hash(value: object) -> bool:

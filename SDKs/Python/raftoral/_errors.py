@@ -1,9 +1,34 @@
 """The exceptions that users raise and catch."""
 
+import functools
 import logging
-from typing import Any
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
 
 log = logging.getLogger("raftoral")
+# `contextlib` and others set these on an exception that passes through them.
+_PASSING_FIELDS = {"__traceback__", "__context__", "__cause__", "__suppress_context__", "__notes__"}
+
+
+def _thaw(kind: Any) -> None:
+    """A frozen dataclass would turn into a `FrozenInstanceError` on its way, and its step would be retried."""
+    if not getattr(getattr(kind, "__dataclass_params__", None), "frozen", False) or kind.__setattr__.__module__ == __name__:
+        return
+    refuse = kind.__setattr__
+
+    def assign(error: BaseException, name: str, value: object) -> None:
+        (BaseException.__setattr__ if name in _PASSING_FIELDS else refuse)(error, name, value)
+
+    kind.__setattr__ = assign
+
+
+def _thawing(post_init: Callable[..., None]) -> Callable[..., None]:
+    @functools.wraps(post_init)
+    def hook(error: BaseException, *args: Any, **kwargs: Any) -> None:
+        _thaw(type(error))
+        post_init(error, *args, **kwargs)
+
+    return hook
 
 
 class Failed(Exception):
@@ -21,6 +46,20 @@ class Failed(Exception):
         self.message = message
         self.details = details
         self.type = type or self.__class__.__name__
+
+    # Type checkers would demand this signature of the user's own `__post_init__`.
+    if not TYPE_CHECKING:
+
+        def __init_subclass__(cls, **options):
+            """The class is frozen only later, so its first instance thaws it. A `__new__` would change how `OSError` is built."""
+            super().__init_subclass__(**options)
+            if post_init := vars(cls).get("__post_init__"):
+                cls.__post_init__ = _thawing(post_init)
+
+        def __post_init__(self, *args):
+            _thaw(type(self))
+            if inherited := getattr(super(), "__post_init__", None):
+                inherited(*args)
 
 
 class Reported(Failed):

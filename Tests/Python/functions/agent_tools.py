@@ -19,8 +19,9 @@ class Basket:
     items: list[str] = dataclasses.field(default_factory=list)
 
 
+@dataclasses.dataclass(frozen=True)
 class Declined(raftoral.Failed):
-    pass
+    reason: str
 
 
 class Receipt(BaseModel):

@@ -15,7 +15,7 @@ app, logger = raftoral.App("bank", strict=True), logging.getLogger(__name__)
 SCHEMA = """
 CREATE TABLE accounts (name text PRIMARY KEY, cents bigint NOT NULL);
 CREATE TABLE orders (id text PRIMARY KEY, account text NOT NULL, cents bigint NOT NULL);
-CREATE TABLE steps (key text PRIMARY KEY, result jsonb, refusal text);
+CREATE TABLE steps (key text PRIMARY KEY, result jsonb, refusal text, type text);
 CREATE TABLE outbox (id text PRIMARY KEY, arguments jsonb NOT NULL, due timestamptz NOT NULL DEFAULT now());
 CREATE INDEX ON outbox (due);
 """
@@ -35,10 +35,11 @@ def once(work: Callable[[Database], T]) -> T:
                 with db.transaction():
                     db.execute("UPDATE steps SET result = %s WHERE key = %s", [Jsonb(work(db)), key])
             except raftoral.Failed as error:
-                db.execute("UPDATE steps SET refusal = %s WHERE key = %s", [str(error), key])
-        [(result, refusal)] = db.execute("SELECT result, refusal FROM steps WHERE key = %s", [key])
+                kind = error.type or type(error).__name__
+                db.execute("UPDATE steps SET refusal = %s, type = %s WHERE key = %s", [str(error), kind, key])
+        [(result, refusal, kind)] = db.execute("SELECT result, refusal, type FROM steps WHERE key = %s", [key])
     if refusal is not None:
-        raise raftoral.Failed(refusal)
+        raise raftoral.Failed(refusal, type=kind)
     return cast(T, result)
 
 

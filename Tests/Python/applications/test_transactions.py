@@ -82,6 +82,19 @@ def test_an_attempt_after_a_refund_or_a_refusal_does_nothing(bank, postgres, mon
     assert balance(postgres) == 100
 
 
+def test_each_attempt_gets_the_type_of_the_first_refusal(bank, monkeypatch):
+    class CardDeclined(raftoral.Failed): ...
+
+    def decline(_):
+        raise CardDeclined("no funds")
+
+    monkeypatch.setattr(raftoral, "attempt", lambda: SimpleNamespace(key="k"))
+    for work in decline, str:
+        with pytest.raises(raftoral.Failed, match="no funds") as raised:
+            bank.once(work)
+        assert raised.value.type == "CardDeclined"
+
+
 def test_the_outbox_starts_each_committed_order_once(bank, client, postgres):
     with bank.connect() as db:
         bank.place_order(db, "dropped", "ada", 50)

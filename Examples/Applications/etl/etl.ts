@@ -1,6 +1,6 @@
 // Imports the sales of all shops into a warehouse, day by day.
 
-import { App } from "raftoral";
+import { App, Failed } from "raftoral";
 import { downloadSales, listShops, replaceTable } from "./systems";
 
 // Values of a few MB convert quickly, so another worker can take over sooner than by the default for a store.
@@ -18,6 +18,10 @@ const importShop = app.function("importShop", async (ctx, { day, shop }: { day: 
 });
 
 export const importDays = app.function("importDays", async (ctx, days: string[]) => {
+  // A day is part of a table's name, and one that is repeated would count twice.
+  if (new Set(days).size < days.length || !days.every((day) => /^\d{4}-\d\d-\d\d$/.test(day))) {
+    throw new Failed(`cannot import '${days}': give each day once, as in 2027-01-31`);
+  }
   const shops = await ctx.step("shops", listShops, { queue: vendor });
   let cents = 0;
   for (const [index, day] of days.entries()) {

@@ -54,6 +54,8 @@ def test_each_export_is_downloaded_and_loaded_once(deployment):
     etl.start("worker")
 
     assert DONE in etl.run(etl.commands["import"])
+    for wrong in DAYS[0], f"{DAYS[0]},{DAYS[1]}":
+        assert "give each day once" in etl.run(f"! {etl.commands['import']} {wrong} 2>&1")
     assert (noted("extract"), noted("load"), noted("audit")) == (TABLES, TABLES, ["50000"] * 3)
     tables = {path.stem: sum(json.loads(path.read_text()).values()) for path in etl.data.glob("warehouse/*.json")}
     assert tables == dict.fromkeys(TABLES, CENTS)

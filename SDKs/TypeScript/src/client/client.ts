@@ -72,6 +72,7 @@ export class Client {
     payloadBytes: 2 << 20,
     takesStreams: false,
     pausesSteps: false,
+    finishesSteps: false,
   };
   isRaftoral = false;
   /** Until then, `limits` and `isRaftoral` say nothing about the server. */

@@ -119,7 +119,7 @@ export class RunContext implements Context {
   }
 
   get isReplaying(): boolean {
-    return this.#run.isRepeating();
+    return this.#run.askIfReplaying();
   }
 
   get shouldContinueAsNew(): boolean {

@@ -101,6 +101,8 @@ export class Step extends Activity {
   isClock = false;
   /** What the body sees: the stores of the code that has made the step. */
   variables = new Variables();
+  /** The attempts of this process that have got its body. */
+  attemptCount = 0;
   /** Of a bound step, also if it was cancelled too late. */
   storedResult?: Payloads;
 

@@ -3,6 +3,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { ignore } from "../errors";
 import type { Logger, Schema } from "../options";
+import { hold, isHolding } from "../wire/held";
 import type { Init } from "../wire/protobuf";
 import { FORMAT_1, notesOf, PIN_MARKER, type Pins } from "../wire/rules";
 import type * as api from "../wire/schema";
@@ -54,6 +55,8 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   /** Its worker moves large values to a store. */
   hasStore = false;
   isReplaying = false;
+  /** The code has read `ctx.isReplaying`, so it may have an effect that no worker can hold back. */
+  hasAskedIfReplaying = false;
   isCancelRequested = false;
   /** The server's advice to continue as new: in the last workflow task that has started, and as the code sees it. */
   isLong = false;
@@ -83,6 +86,12 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
     return isIsolated() && (this.isReplaying || this.isCopy);
   }
 
+  /** Code that asks on an assumption is discarded, and a real workflow task runs it again. */
+  askIfReplaying(): boolean {
+    this.hasAskedIfReplaying ||= isIsolated();
+    return isHolding() || this.isRepeating();
+  }
+
   private writer(level: keyof Logger): Logger["info"] {
     return (...parts) => {
       if (!this.isRepeating()) this.log(level, ...parts);
@@ -91,13 +100,14 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
 
   /** A logger reads the clock and does I/O, so it runs outside of the function. Its error would end the process there. */
   log(level: keyof Logger, ...parts: Parameters<Logger["info"]>): void {
-    setImmediate(() => {
+    const write = (): void => {
       try {
         this.host.logger[level](...parts);
       } catch (error) {
         console.error(`the logger has failed for the run ${JSON.stringify(this.workflowId)}:`, error);
       }
-    });
+    };
+    if (!hold(write)) setImmediate(write);
   }
 
   scope(): Branch | undefined {

@@ -43,6 +43,8 @@ export interface CallOptions {
   /** A wait that was held ends as `DEADLINE_EXCEEDED`, whoever has ended it. */
   isWait?: boolean;
   signal?: AbortSignal;
+  /** Is told when each attempt begins. */
+  onTry?: (now: number) => void;
 }
 
 /** A proxy or the server refuses the request for its size, so no retry helps. */
@@ -62,6 +64,7 @@ const PATHS: Record<string, string> = {
   GetWaits: "/raftoral.DiagnosisService/GetWaits",
   GetPausedSteps: "/raftoral.StepService/GetPausedSteps",
   AnswerStep: "/raftoral.StepService/AnswerStep",
+  FinishStep: "/raftoral.StepService/FinishStep",
   DeleteNamespace: "/temporal.api.operatorservice.v1.OperatorService/DeleteNamespace",
   LockTimeSkipping: "/temporal.api.testservice.v1.TestService/LockTimeSkipping",
   UnlockTimeSkipping: "/temporal.api.testservice.v1.TestService/UnlockTimeSkipping",
@@ -97,6 +100,7 @@ class Call {
     if (!this.channel.calls.has(this)) return;
     PATHS[this.name] ??= `/temporal.api.workflowservice.v1.WorkflowService/${this.name}`;
     this.began = performance.now();
+    this.options.onTry?.(this.began);
     this.link = this.channel.freeLink();
     this.turn = this.channel.turn;
     if (this.isPaced) this.timeout = Math.max(this.timeout, this.channel.pace.milliseconds(this.began));

@@ -3,6 +3,7 @@
 import { types } from "node:util";
 import { Unfit, Unstorable, UsageError } from "../errors";
 import type { Logger, Schema, Validation } from "../options";
+import { hold } from "./held";
 import { type Form, isPlain, ownBuffer, parse, pathText, Writer } from "./json";
 import { gapsOf, type Pin, Pinning } from "./pins";
 import type { Payload, Payloads } from "./schema";
@@ -34,6 +35,7 @@ export interface Reading {
 function logOnce(what: string, loss: string, logger: Logger = console): void {
   const key = `${what} ${loss}`.replace(/#\d+|\[\d+\]/g, "");
   if (logged.has(key) || logged.size >= LOGGED_LOSS_COUNT_MAX) return;
+  if (hold(() => logOnce(what, loss, logger))) return;
   logged.add(key);
   logger.warn(`${what} does not come back as it was stored: ${loss}. A strict app refuses this`);
 }

@@ -1,5 +1,6 @@
 // The runs that a worker keeps between their tasks. The promises of an evicted run never settle, so none of its code runs.
 
+import type { Forecast } from "../replay/forecast";
 import type { Run } from "../replay/run";
 import { Table } from "../wire/tables";
 
@@ -15,6 +16,9 @@ export interface Entry {
   largeByteCount: number;
   /** Of the last workflow task that it has completed, or 0. */
   startedId: number;
+  /** The size of that task's commands, and what is likely to follow them. */
+  commandByteCount: number;
+  forecast?: Forecast;
 }
 
 export class Cache {

@@ -15,7 +15,7 @@ import { toJson } from "../wire/values";
 import { StepAttempt } from "./attempt";
 import { Emitter } from "./emitter";
 import type { Lease } from "./lease";
-import { deliver, type Outcome, pause, UNBEGUN_SOURCE, unstorable } from "./reports";
+import { deliver, type Finisher, type Outcome, pause, UNBEGUN_SOURCE, unstorable } from "./reports";
 import { traced } from "./tracing";
 
 const REASONS = {
@@ -42,7 +42,7 @@ export const ABORT_MILLISECONDS = 1_000;
 export interface Executor {
   readonly client: Client;
   readonly options: ServeOptions;
-  readonly runs: { findStep(task: PollActivityTaskQueueResponse): Promise<Step> };
+  readonly runs: { readonly finishes: Finisher; findStep(task: PollActivityTaskQueueResponse): Promise<Step> };
   readonly steps: { readonly late: Set<Execution> };
   bodyOf(step: Step): StepBody;
   report(workflowId: string, error: unknown): void;
@@ -114,7 +114,9 @@ export class Execution {
   private async report(outcome: Outcome, droppedCount = 0): Promise<void> {
     try {
       if (this.emitter) await this.emitter.finish();
-      const { failure } = await deliver(this.lease, outcome, this.step, (this.emitter?.sequence ?? 0) + droppedCount);
+      const batchCount = (this.emitter?.sequence ?? 0) + droppedCount;
+      const finisher = this.abortion || batchCount ? undefined : this.worker.runs.finishes;
+      const { failure } = await deliver(this.lease, outcome, this.step, batchCount, finisher);
       if (failure?.source === PAUSE_SOURCE) {
         const { workflowExecution, activityId } = this.task;
         this.worker.report(workflowExecution.workflowId, new UsageError(`${activityId} pauses: ${failure.message}`));

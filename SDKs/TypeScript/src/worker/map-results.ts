@@ -27,10 +27,14 @@ export function sendsResults(run: Run, closing?: Init<Command>): boolean {
   return isEnd && BATCH_ID.test(run.parent?.workflowId ?? "");
 }
 
+export function needsRoom(client: Client, byteCount: number): boolean {
+  return byteCount > Math.max(SMALL_BYTE_COUNT, client.limits.historyBytes / HISTORY_BYTES_OF_ITEM);
+}
+
 /** The error for which the run must stall, instead of sending so many bytes. */
 export async function lackOfRoom(client: Client, run: Run, byteCount: number): Promise<UsageError | undefined> {
   const { historyBytes } = client.limits;
-  if (byteCount <= Math.max(SMALL_BYTE_COUNT, historyBytes / HISTORY_BYTES_OF_ITEM)) return undefined;
+  if (!needsRoom(client, byteCount)) return undefined;
   const isFull = run.name === MAP_NAME && run.room.byteCount + byteCount > HISTORY_SHARE_MAX * historyBytes;
   if (!isFull && (await fitsParent(client, run, byteCount))) return undefined;
   client.learnLimits();

@@ -5,7 +5,7 @@ import { codeOf } from "../client/client";
 import { UsageError } from "../errors";
 import { PAUSE_SOURCE } from "../replay/events";
 import type { Step } from "../replay/operations";
-import { PASSING_CODES } from "../wire/channel";
+import { type AnswerOf, type CallOptions, PASSING_CODES } from "../wire/channel";
 import { newFailure } from "../wire/failures";
 import { BATCH_COUNT_MARK } from "../wire/names";
 import type { Init } from "../wire/protobuf";
@@ -19,7 +19,8 @@ export const UNBEGUN_SOURCE = "raftoral/not-begun";
 // A report is given up once its call has failed so often while heartbeats succeeded. An outage explains 2: at its start and end.
 const REFUSAL_COUNT_MAX = 3;
 // A slow cluster gives these codes while it answers heartbeats from memory. So does a proxy that drops large requests, and so
-// a large report is given up after this many calls, each of which is retried for the connection's `timeout`.
+// a large report is given up after this many calls, each of which is retried for the connection's `timeout`. So is `FinishStep`,
+// for which a proxy may lack a route.
 const BUSY_CODES = ["DEADLINE_EXCEEDED", "UNAVAILABLE", "RESOURCE_EXHAUSTED"];
 const BUSY_COUNT_MAX = 30;
 // The waits before a codec is asked again. It may depend on a service for its keys.
@@ -30,6 +31,13 @@ const RESEND_MILLISECONDS = 500;
 export interface Outcome {
   result?: Payloads;
   failure?: Init<Failure>;
+}
+
+/** Reports a result together with what follows from it. `request` is that of `RespondActivityTaskCompleted`. */
+export interface Finisher {
+  takes(lease: Lease, step: Step, request: Buffer): boolean;
+  /** Returns false if the call is refused. `stored` is the result, unless a codec or a store has changed it. */
+  finish(lease: Lease, step: Step, request: Buffer, stored?: Payloads): Promise<boolean>;
 }
 
 type ReportName = `RespondActivityTask${"Completed" | "Failed" | "Canceled"}`;
@@ -96,34 +104,25 @@ function admit(lease: Lease, step: Step, result: Payloads, byteCount: number): u
   );
 }
 
-function isOver(lease: Lease, error: unknown): boolean {
+export function isOver(lease: Lease, error: unknown): boolean {
   return codeOf(error) === "NOT_FOUND" || lease.client.channel.isClosed;
 }
 
 /** Tries until the server has the outcome or refuses it, however long an outage lasts. It needs no lease. */
-async function send(lease: Lease, outcome: Outcome, step?: Step, batchCount = 0): Promise<Outcome> {
-  const { client, task } = lease;
-  const { result, failure } = outcome;
-  const name = result ? "RespondActivityTaskCompleted" : failure ? "RespondActivityTaskFailed" : "RespondActivityTaskCanceled";
-  const identity = result && batchCount && client.identity + BATCH_COUNT_MARK + batchCount;
-  const sender = identity ? client.encode(name, { namespace: client.settings.namespace, identity }, Buffer.of()) : undefined;
-  let data = client.encode(name, { taskToken: task.taskToken, result, failure }, sender);
-  if (client.settings.codec || client.channel.transfers.isLarge(data)) data = await sealed(lease, name, data, step);
-  if (result && step && admit(lease, step, result, data.length)) {
-    // An operator may have raised the limit.
-    await client.learnLimits();
-    const refusal = admit(lease, step, result, data.length);
-    if (refusal) throw refusal;
-  }
+export async function insist<N extends ReportName | "FinishStep">(
+  lease: Lease,
+  name: N,
+  data: Buffer,
+  options?: CallOptions,
+): Promise<AnswerOf<N>> {
   for (let refusalCount = 0, busyCount = 0, heard = lease.answered; ; ) {
     try {
-      await client.channel.send(name, data);
-      return outcome;
+      return await lease.client.channel.send(name, data, options);
     } catch (error) {
       if (lease.answered > heard) {
         heard = lease.answered;
         refusalCount += Number(!BUSY_CODES.includes(codeOf(error)));
-        busyCount += Number(data.length > SMALL_BYTE_COUNT_MAX);
+        busyCount += Number(data.length > SMALL_BYTE_COUNT_MAX || name === "FinishStep");
       }
       const isPassing = PASSING_CODES.includes(codeOf(error)) || codeOf(error) === "UNAUTHENTICATED";
       if (!isPassing || refusalCount >= REFUSAL_COUNT_MAX || busyCount >= BUSY_COUNT_MAX || isOver(lease, error)) throw error;
@@ -132,9 +131,30 @@ async function send(lease: Lease, outcome: Outcome, step?: Step, batchCount = 0)
   }
 }
 
+async function send(lease: Lease, outcome: Outcome, step?: Step, batchCount = 0, finisher?: Finisher): Promise<Outcome> {
+  const { client, task } = lease;
+  const { result, failure } = outcome;
+  const name = result ? "RespondActivityTaskCompleted" : failure ? "RespondActivityTaskFailed" : "RespondActivityTaskCanceled";
+  const identity = result && batchCount && client.identity + BATCH_COUNT_MARK + batchCount;
+  const sender = identity ? client.encode(name, { namespace: client.settings.namespace, identity }, Buffer.of()) : undefined;
+  let data = client.encode(name, { taskToken: task.taskToken, result, failure }, sender);
+  const isSealed = client.settings.codec || client.channel.transfers.isLarge(data);
+  if (isSealed) data = await sealed(lease, name, data, step);
+  if (result && step && admit(lease, step, result, data.length)) {
+    // An operator may have raised the limit.
+    await client.learnLimits();
+    const refusal = admit(lease, step, result, data.length);
+    if (refusal) throw refusal;
+  }
+  const mayFinish = result && step && finisher?.takes(lease, step, data);
+  const isFinished = mayFinish && (await finisher?.finish(lease, step, data, isSealed ? undefined : result));
+  if (!isFinished) await insist(lease, name, data);
+  return outcome;
+}
+
 /** Returns what the server has got: the outcome, or a short failure in its place. */
-export function deliver(lease: Lease, outcome: Outcome, step?: Step, batchCount = 0): Promise<Outcome> {
-  return send(lease, outcome, step, batchCount).catch((error: unknown) => {
+export function deliver(lease: Lease, outcome: Outcome, step?: Step, batchCount = 0, finisher?: Finisher): Promise<Outcome> {
+  return send(lease, outcome, step, batchCount, finisher).catch((error: unknown) => {
     if (isOver(lease, error) || !(outcome.result || outcome.failure)) throw error;
     return send(lease, outcome.failure && !(error instanceof Overdue) ? shortened(outcome.failure, error) : unstorable(error));
   });

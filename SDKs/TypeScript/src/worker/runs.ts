@@ -10,10 +10,13 @@ import { duration } from "../wire/durations";
 import { decode, encode, has, type Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { Table } from "../wire/tables";
-import { Cache } from "./cache";
+import { Cache, type Entry } from "./cache";
+import type { TurnHost, WorkflowTask } from "./decisions";
 import { Disturbances } from "./disturbances";
+import { Finishes } from "./finishes";
 import { LargeValues } from "./large";
-import { COMPLETE, queryResult, Turn, type TurnHost, type WorkflowTask } from "./turn";
+import { Points } from "./points";
+import { COMPLETE, queryResult, Turn } from "./turn";
 
 // Workflow tasks that a worker has at a time.
 const TURN_COUNT_MAX = 500;
@@ -33,7 +36,10 @@ export class Runs {
   readonly large = new LargeValues(this.worker.client);
   readonly turns = new Table<string, Turn>();
   readonly disturbances = new Disturbances(this.worker);
-  /** The encoded fields that all completions have, without and with the cache. */
+  readonly points = new Points();
+  readonly finishes: Finishes = new Finishes(this, this.worker.stickyQueue.name);
+  /** The encoded fields that all decisions have, and all completions without and with the cache. */
+  readonly versionFields: Buffer;
   readonly plainFields: Buffer;
   readonly stickyFields: Buffer;
   private readonly replays = new Map<string, { current: Promise<Run>; next?: Promise<Run> }>();
@@ -42,15 +48,24 @@ export class Runs {
   constructor(readonly worker: RunsHost) {
     const { client, deploymentOptions, stickyQueue } = worker;
     const stickyAttributes = { workerTaskQueue: stickyQueue, scheduleToStartTimeout: duration("1s") };
-    this.plainFields = client.encode(COMPLETE, {
-      deploymentOptions,
-      versioningBehavior: deploymentOptions && api.VersioningBehavior.PINNED,
-    });
+    const version = { deploymentOptions, versioningBehavior: deploymentOptions && api.VersioningBehavior.PINNED };
+    this.versionFields = encode(`${COMPLETE}Request`, version);
+    this.plainFields = client.encode(COMPLETE, version);
     this.stickyFields = client.encode(COMPLETE, { stickyAttributes, returnNewWorkflowTask: true }, this.plainFields);
   }
 
   freeCount(): number {
     return TURN_COUNT_MAX - this.turns.size - this.replays.size;
+  }
+
+  /** The run may be ahead of its history. */
+  entryOf(runId: string): Entry | undefined {
+    return this.cache.entries.get(runId) ?? (this.turns.get(runId) ?? this.finishes.speculations.get(runId))?.entry;
+  }
+
+  noteProgress(runId: string, now: number): void {
+    const shortcut = this.shortcuts.get(runId);
+    if (shortcut) shortcut.seen = now;
   }
 
   takeStart(task: WorkflowTask, sent: number): Promise<api.Payloads | undefined> {
@@ -80,9 +95,8 @@ export class Runs {
     if (has(task, "query")) {
       this.takeQuery(task).catch(ignore);
     } else if (now - sent <= ageMax) {
-      const shortcut = this.shortcuts.get(runId);
-      const turn = this.turns.get(runId);
-      if (shortcut) shortcut.seen = now;
+      const turn = this.turns.get(runId) ?? this.finishes.speculations.get(runId);
+      this.noteProgress(runId, now);
       // The next task can overtake the answer to a completion.
       if (turn) turn.next = { task, sent };
       else new Turn(this, task).perform();
@@ -111,7 +125,8 @@ export class Runs {
       const events = await this.worker.client.history({ execution: { workflowId, runId } });
       const largeByteCount = await this.large.load(workflowId, events);
       await isolated(() => feed(run, events), this.variables);
-      if (!runId) this.cache.put(`copy ${workflowId}`, { run, byteCount: run.room.byteCount, largeByteCount, startedId: 0 });
+      const entry = { run, byteCount: run.room.byteCount, largeByteCount, startedId: 0, commandByteCount: 0 };
+      if (!runId) this.cache.put(`copy ${workflowId}`, entry);
     } catch (error) {
       run.stall(error);
     }
@@ -125,11 +140,13 @@ export class Runs {
       // Code that does not fit may have given the body other values.
       if (run?.awaitsVerdict || (run?.mistake && run.rules.format > 1)) return undefined;
       const step = run?.open.get(task.activityId);
-      return step instanceof Step && step.ticket === ticketOf(task.input) ? step : undefined;
+      if (!(step instanceof Step) || step.ticket !== ticketOf(task.input)) return undefined;
+      if (step === this.finishes.speculations.get(runId)?.forecast.step) return undefined;
+      step.attemptCount++;
+      return step;
     };
-    const { entries } = this.cache;
-    const cached =
-      search((this.turns.get(runId)?.entry ?? entries.get(runId))?.run) ?? search(entries.get(`copy ${workflowId}`)?.run);
+    // The ticket of an assumed step proves that the server has stored it.
+    const cached = search(this.entryOf(runId)?.run) ?? search(this.cache.entries.get(`copy ${workflowId}`)?.run);
     if (cached) return cached;
     // After a repair the task names the former run, but its step is open in the current one.
     const copy = await this.replay(workflowId);
@@ -140,11 +157,23 @@ export class Runs {
 
   private async takeQuery(task: WorkflowTask): Promise<void> {
     const { workflowId, runId } = task.workflowExecution;
+    const known = this.entryOf(runId);
+    const knownId = known?.startedId;
     const error = await this.worker.client.unseal("WorkflowQuery", task.query).catch((thrown: unknown) => thrown);
     await this.large.loadRequest(workflowId, "WorkflowQuery", task.query);
-    const entry = this.cache.entries.get(runId);
-    const isCurrent = entry && !task.history.events.length && entry.startedId === task.previousStartedEventId;
-    const run = isCurrent && !entry.run.mistake ? entry.run : await this.replay(workflowId, runId);
+    const answer = (latest?: Entry): void => {
+      const entry = task.history.events.length ? undefined : latest;
+      // A restore can leave a cache ahead of the history, but then the server would have stored no further task of it.
+      const isNewer = entry && entry === known && entry.startedId !== knownId && entry.startedId > task.previousStartedEventId;
+      const isCurrent = isNewer || entry?.startedId === task.previousStartedEventId;
+      this.answerQuery(task, error, isCurrent ? entry?.run : undefined).catch(ignore);
+    };
+    if (!this.finishes.speculations.get(runId)?.holdQuery(answer)) answer(this.cache.entries.get(runId));
+  }
+
+  private async answerQuery(task: WorkflowTask, error: unknown, cached?: Run): Promise<void> {
+    const { workflowId, runId } = task.workflowExecution;
+    const run = cached && !cached.mistake ? cached : await this.replay(workflowId, runId);
     let result = await isolated(async () => queryResult(run, task.query, error ?? run.mistake), this.variables);
     if (this.worker.client.settings.store) {
       result = await this.large.offload(workflowId, "WorkflowQueryResult", encode("WorkflowQueryResult", result)).then(

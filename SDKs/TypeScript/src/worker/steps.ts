@@ -44,13 +44,18 @@ export class Steps {
     this.isShort = this.polls.some((one) => one.openCount < one.wantedCount);
   }
 
+  /** Whether an attempt may leave its slot to the next step of its run. A queue without a poll needs that slot first. */
+  mayPassSlot(): boolean {
+    return this.freeCount() >= openCountOf(this.polls) && this.polls.every((one) => one.openCount);
+  }
+
   /** Decides whether the step is to come back with the answer to its workflow task. */
-  reserve(step: Step): boolean {
+  reserve(step: Step, hasSlot: boolean): boolean {
     // An attempt is used up if that answer is lost. The server takes it back only from a poll.
     const needsPoll = step.options.queue || (step.options.attempts === 1 && this.worker.client.limits.pausesSteps);
-    const isEager = !needsPoll && !this.worker.isStopping && this.freeCount() > openCountOf(this.polls);
+    const isEager = !needsPoll && !this.worker.isStopping && (hasSlot || this.freeCount() > openCountOf(this.polls));
     step.attributes.requestEagerExecution = isEager;
-    this.reservedCount += Number(isEager);
+    this.reservedCount += Number(isEager && !hasSlot);
     return isEager;
   }
 

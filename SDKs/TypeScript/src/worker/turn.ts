@@ -1,74 +1,30 @@
 // One workflow task: its events go to the run, and the commands that the history lacks go back.
 
-import type { Client } from "../client/client";
 import { type CallError, ignore, Mismatch, UsageError } from "../errors";
 import { Feed } from "../replay/feed";
 import { flagsOf } from "../replay/formats";
-import type { Host } from "../replay/host";
 import { isolated } from "../replay/isolation";
-import { summarized } from "../replay/markers";
-import type { Operation } from "../replay/operation";
-import { Activity, Step, Wait } from "../replay/operations";
-import { HISTORY_SHARE_MAX } from "../replay/room";
 import { Run } from "../replay/run";
-import type { Variables } from "../replay/variables";
 import { newFailure } from "../wire/failures";
 import type { Init } from "../wire/protobuf";
-import { INLINE_BYTE_COUNT_MAX } from "../wire/references";
 import * as api from "../wire/schema";
 import type { Table } from "../wire/tables";
-import type { Cache, Entry } from "./cache";
-import { type Disturbances, expose, RECURRENCE_MILLISECONDS_MAX } from "./disturbances";
-import type { LargeValues } from "./large";
+import type { Entry } from "./cache";
+import { COMPLETION_MILLISECONDS, Decisions, repeatMilliseconds, type Shared, type WorkflowTask } from "./decisions";
+import { expose, RECURRENCE_MILLISECONDS_MAX } from "./disturbances";
 import { lackOfRoom, sendsResults } from "./map-results";
+import { type Point, QUICK_MILLISECONDS } from "./points";
 
-// The steps, children and sent signals that a run has open. Further ones wait in the worker.
-const OPEN_WORK_COUNT_MAX = 1_000;
-// The inputs that one workflow task sends. Further ones follow in the next.
-const INPUT_BYTE_COUNT_MAX = 1 << 20;
-// The answer to a completion brings tasks, so it must outlast the first slow commit.
-const COMPLETION_MILLISECONDS = 30_000;
-// Our server gives a repeated call the same attempts. So that call comes within their lease, and also after an outage.
-const REPEAT_MILLISECONDS_MIN = 2_000;
+// A completion with eager attempts is repeated through an outage of this length, because they count even if nobody gets them.
 const REPEAT_MILLISECONDS_MAX = 600_000;
-const EVENTS_OF_STEP = 6;
 export const COMPLETE = "RespondWorkflowTaskCompleted";
-export type WorkflowTask = api.PollWorkflowTaskQueueResponse;
-type Completion = Init<api.RespondWorkflowTaskCompletedRequest> & { commands: Init<api.Command>[] };
-
-/** A worker, as its workflow tasks see it. */
-export interface TurnHost extends Host {
-  readonly client: Client;
-  readonly isStopping: boolean;
-  readonly steps: {
-    reservedCount: number;
-    reserve(step: Step): boolean;
-    take(task: api.PollActivityTaskQueueResponse, sent: number, step: Step): unknown;
-    withdraw(operations: Operation[]): void;
-  };
-  report(workflowId: string, error: unknown): void;
-}
-
-/** What the workflow tasks of a worker share. */
-interface Shared {
-  readonly worker: TurnHost;
-  readonly variables: Variables;
-  readonly cache: Cache;
-  readonly large: LargeValues;
-  readonly turns: Table<string, Turn>;
-  readonly disturbances: Disturbances;
-  readonly plainFields: Buffer;
-  readonly stickyFields: Buffer;
-  take(task: WorkflowTask, sent: number): void;
-  release(runId: string, result?: api.Payloads): void;
-}
 
 /** It stands outside of `Turn`, so that the callback of a cached run does not keep a task in memory. */
 function newEntry({ worker, disturbances, variables }: Shared, { workflowId, runId }: api.WorkflowExecution): Entry {
   const run = new Run(worker, workflowId);
   run.onDisturbed = (error) => variables.enter(() => disturbances.add(run, runId, error));
   run.hasStore = worker.client.settings.store !== undefined;
-  return { run, byteCount: 0, largeByteCount: 0, startedId: 0 };
+  return { run, byteCount: 0, largeByteCount: 0, startedId: 0, commandByteCount: 0 };
 }
 
 /** A function can throw a value whose properties throw in turn. That must not end the worker. */
@@ -79,11 +35,6 @@ function readable(thrown: unknown): unknown {
   } catch {
     return new UsageError("the function has thrown a value that cannot be read: throw an Error whose message is a string");
   }
-}
-
-/** The most that a value of this size adds to the history. */
-function inHistory(run: Run, byteCount: number): number {
-  return run.hasStore && run.rules.format > 1 ? Math.min(byteCount, INLINE_BYTE_COUNT_MAX) : byteCount;
 }
 
 export function queryResult(run: Run, query: api.WorkflowQuery, error?: unknown): Init<api.WorkflowQueryResult> {
@@ -101,14 +52,13 @@ export class Turn {
   private readonly worker = this.runs.worker;
   private readonly runId = this.task.workflowExecution.runId;
   private readonly firstId = this.task.history.events[0]?.eventId ?? 1;
-  private withdrawn: Operation[] = [];
-  private eagerCount = 0;
-  /** A new step that chooses to pause or has the option `undo`, unless the server is known to offer these. */
-  private pausing?: Activity;
-  private closing?: Init<api.Command>;
+  private readonly decisions: Decisions;
+  /** Where a speculation could have taken the place of this task. */
+  private point?: Point;
+  private isQuick = false;
 
   constructor(
-    private readonly runs: Shared,
+    private readonly runs: Shared & { readonly turns: Table<string, Turn> },
     private readonly task: WorkflowTask,
   ) {
     // A whole history may be another one than the cache has seen, after a restore or a deletion.
@@ -116,10 +66,11 @@ export class Turn {
     const continues =
       entry?.startedId === task.previousStartedEventId && this.firstId > 1 && this.firstId <= entry.run.readId + 3;
     this.entry = continues ? entry : newEntry(runs, task.workflowExecution);
+    this.decisions = new Decisions(runs, this.runId, this.entry, task.startedEventId);
   }
 
   async perform(): Promise<void> {
-    const { runs, runId, task, worker } = this;
+    const { runs, runId, task, worker, decisions } = this;
     const { client } = worker;
     let sent = 0;
     runs.turns.set(runId, this);
@@ -128,29 +79,33 @@ export class Turn {
       const events = isWhole ? task.history.events : await this.load();
       if (client.channel.hasSeenReference) await runs.large.loadTask(task, events, this.entry);
       const feed = this.feedOf(events);
-      const completion = (await isolated(() => this.decide(feed), runs.variables)) ?? (await this.resume(feed));
-      if (this.pausing) await client.requirePauses(`the step ${this.pausing.id}`, worker.app.lease, this.pausing.isBound);
+      if (client.limits.finishesSteps) this.observe(events);
+      if (!(await isolated(() => this.decide(feed), runs.variables))) await this.resume(feed);
+      const { completion, pausing, closing } = decisions;
+      if (pausing) await client.requirePauses(`the step ${pausing.id}`, worker.app.lease, pausing.isBound);
       const common = runs.cache.countMax && !worker.isStopping ? runs.stickyFields : runs.plainFields;
       const { run } = this.entry;
       const whole = client.encode(COMPLETE, completion, common);
+      decisions.byteCount = whole.length;
       const isLarge = run.hasStore && client.channel.transfers.isLarge(whole);
       let data = await (isLarge ? runs.large.sealCompletion(run, whole) : client.seal(COMPLETE, whole));
-      if (run.parent && sendsResults(run, this.closing)) data = await this.fitResults(whole, data);
+      if (run.parent && sendsResults(run, closing)) data = await this.fitResults(whole, data);
       sent = performance.now();
       const options = { timeout: COMPLETION_MILLISECONDS, patience: worker.app.lease };
-      if (this.eagerCount && client.limits.pausesSteps) {
-        options.timeout = Math.min(options.timeout, Math.max(worker.app.lease / 2, REPEAT_MILLISECONDS_MIN));
+      if (decisions.reservedCount && client.limits.pausesSteps) {
+        options.timeout = repeatMilliseconds(worker.app.lease);
         options.patience = REPEAT_MILLISECONDS_MAX;
       }
       this.accept(await client.channel.send(COMPLETE, data, options), sent);
     } catch (error) {
       // The server repeats the task, and a new replay takes the place of this one.
       this.entry.run.onDisturbed = undefined;
+      this.point?.miss();
       if (sent) this.refused(error as CallError);
       else this.fail(readable(error));
       runs.release(runId);
     }
-    worker.steps.reservedCount -= this.eagerCount;
+    decisions.releaseSlots();
     runs.turns.delete(runId);
     if (this.next) runs.take(this.next.task, this.next.sent);
   }
@@ -189,7 +144,16 @@ export class Turn {
     return new Feed(entry.run, events);
   }
 
-  private async resume(feed: Feed): Promise<Completion> {
+  private observe(events: api.HistoryEvent[]): void {
+    const { points } = this.runs;
+    const { forecast, run } = this.entry;
+    run.hasAskedIfReplaying = false;
+    if (this.task.messages.length) points.surprise(this.runId, this.task.startedEventId);
+    else if (forecast?.matches(events)) this.point = points.after(forecast.step);
+    else points.observe(this.runId, events);
+  }
+
+  private async resume(feed: Feed): Promise<void> {
     const { runs, entry } = this;
     const isSuspect = feed.showsDisturbance() || (!entry.startedId && runs.disturbances.has(this.runId));
     let span = isSuspect ? Math.min(RECURRENCE_MILLISECONDS_MAX, this.worker.app.lease / 2) : 0;
@@ -197,97 +161,37 @@ export class Turn {
       // Each pause leaves half of the time to the later ones.
       span /= 2;
       await expose(entry.run, performance.now() + span);
-      const completion = await isolated(() => this.decide(feed), runs.variables);
-      if (completion) return completion;
+      if (await isolated(() => this.decide(feed), runs.variables)) return;
     }
   }
 
-  /** None if the feed has paused. */
-  private async decide(feed: Feed): Promise<Completion | undefined> {
+  /** False if the feed has paused. */
+  private async decide(feed: Feed): Promise<boolean> {
     const { task } = this;
     const { run } = this.entry;
-    if (!(await feed.advance())) return undefined;
-    const completion: Completion = { taskToken: task.taskToken, commands: [] };
+    const { completion } = this.decisions;
+    const began = performance.now();
+    if (!(await feed.advance())) return false;
+    completion.taskToken = task.taskToken;
     if (!run.hasRecordedRules) completion.sdkMetadata = { sdkName: "raftoral-typescript", langUsedFlags: flagsOf(run.rules) };
     if (task.messages.length || run.updates)
       completion.messages = await run.ownUpdates().deliver(task.messages, completion.commands);
-    if (run.notes.length) completion.commands.push(...run.notes.splice(0));
-    this.closing = run.closingCommand();
-    if (this.closing) {
-      completion.commands.push(...run.markers(), this.closing);
-      this.withdrawn = [...run.open.values()];
-    } else {
-      this.addOperations(run, completion);
-      completion.commands.push(...run.markers());
-    }
+    this.decisions.collect();
+    this.isQuick = performance.now() - began < QUICK_MILLISECONDS;
     for (const id in task.queries)
       completion.queryResults = { ...completion.queryResults, [id]: queryResult(run, task.queries[id]) };
-    return completion;
-  }
-
-  private addOperations(run: Run, completion: Completion): void {
-    for (const operation of run.unwanted) {
-      const withdrawal = operation.withdrawal();
-      if (!withdrawal) continue;
-      completion.commands.push(withdrawal);
-      this.withdrawn.push(operation);
-      run.unwanted.delete(operation);
-    }
-    let openCount = 0;
-    let byteCount = 0;
-    let isFull = false;
-    let resultByteCount = 0;
-    for (const operation of run.recorded.values()) {
-      openCount += Number(operation.isWork);
-      resultByteCount += inHistory(run, run.room.expected(operation));
-    }
-    const canPause = this.worker.client.limits.pausesSteps;
-    for (const operation of run.unsent) {
-      if (!operation.command || (operation.isWork && openCount >= OPEN_WORK_COUNT_MAX)) continue;
-      if (byteCount > INPUT_BYTE_COUNT_MAX) {
-        completion.forceCreateNewWorkflowTask = true;
-        break;
-      }
-      const expected = inHistory(run, run.room.expected(operation));
-      const inputByteCount = operation instanceof Activity ? operation.inputByteCount : inHistory(run, operation.inputByteCount);
-      const reserved = openCount && expected && resultByteCount + expected;
-      // A deadline must begin, also while the work that it limits waits for room.
-      if (operation.isWork) isFull ||= !this.hasRoom(openCount, reserved + byteCount + inputByteCount);
-      if (operation.isWork ? isFull : !this.hasRoom(openCount, byteCount)) continue;
-      openCount += Number(operation.isWork);
-      resultByteCount += expected;
-      byteCount += operation.inputByteCount;
-      if (operation instanceof Step && this.worker.steps.reserve(operation)) this.eagerCount++;
-      if (!canPause && operation instanceof Activity && (operation.isBound || operation.choosesPause)) this.pausing = operation;
-      const isShown = operation instanceof Wait && run.rules.format > 1;
-      completion.commands.push(isShown ? summarized(operation.command, operation.describe()) : operation.command);
-      run.unsent.delete(operation);
-    }
-  }
-
-  /** Throws unless open work is left, which usually needs less room than is set aside for it. */
-  private hasRoom(openCount: number, addedByteCount: number): boolean {
-    const { client } = this.worker;
-    const eventShare = (this.task.startedEventId + EVENTS_OF_STEP * (openCount + 1)) / client.limits.historyEvents;
-    const byteCount = this.entry.run.room.byteCount + addedByteCount;
-    const fits = Math.max(eventShare, byteCount / client.limits.historyBytes) <= HISTORY_SHARE_MAX;
-    if (fits || openCount) return fits;
-    client.learnLimits();
-    throw new UsageError(
-      `the history has ${this.task.startedEventId} events and ${this.entry.byteCount} bytes, which is near its limit: raise that ` +
-        "with 'raftoral namespace update --max-history-events' or '--max-history-bytes', and use ctx.continueAsNew",
-    );
+    return true;
   }
 
   private accept(answer: api.RespondWorkflowTaskCompletedResponse, sent: number): void {
-    this.runs.large.kept.delete(this.entry.run.workflowId);
-    for (const task of answer.activityTasks) this.worker.steps.take(task, sent, this.entry.run.open.get(task.activityId) as Step);
-    if (this.withdrawn.length) this.worker.steps.withdraw(this.withdrawn);
+    const { decisions, point } = this;
+    const { run } = this.entry;
+    this.runs.large.kept.delete(run.workflowId);
+    if (run.hasAskedIfReplaying) point?.bar();
+    else if (this.isQuick && decisions.canJoinResult()) point?.pass();
+    else point?.miss();
     if (answer.workflowTask.taskToken.length) this.next ??= { task: answer.workflowTask, sent };
-    this.entry.startedId = answer.resetHistoryEventId || this.task.startedEventId;
-    if (this.closing)
-      this.runs.release(this.runId, this.closing.completeWorkflowExecutionCommandAttributes?.result as api.Payloads);
-    else this.runs.cache.put(this.runId, this.entry);
+    decisions.accept(answer.activityTasks, sent, answer.resetHistoryEventId || undefined);
   }
 
   private refused(error: CallError): void {

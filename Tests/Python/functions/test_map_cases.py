@@ -195,7 +195,8 @@ def test_keys_follow_the_items_through_a_reset_that_finds_others(site):
 def test_items_with_sets_keep_their_keys_in_another_process(site, monkeypatch):
     monkeypatch.setenv("PYTHONHASHSEED", "1")
     worker, words = site.worker(), ["abcdefgh", "abcdefgh", "ijklmnop"]
-    assert result(run := site.start("many_tagged", words)) == words
+    run = site.start("many_tagged", words)
+    assert result(run) == words
     worker.end()
     monkeypatch.setenv("PYTHONHASHSEED", "2")
     site.worker()

@@ -79,7 +79,10 @@ export function batchFunction(run: Run): Pick<Startable, "body" | "declared"> {
       const end = first + fittingCount(byteCounts.slice(first), order.bundleBytes);
       const data = bundle({ run: run.firstRunId, first }, results.slice(first, end));
       if (end === results.length) return data;
-      await ctx.send(order.parent, MAP_NAME, data);
+      const sent = ctx.send(order.parent, MAP_NAME, data);
+      // The worker checks the room for results once it has tried the store.
+      for (const signal of run.unsent) signal.inputByteCount = 0;
+      await sent;
       first = end;
     }
   }

@@ -122,7 +122,8 @@ def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: d
     packed = run.stored(run.rules.pack_arguments, function._parameters, args, kwargs, what=f"the input of {function.name}")
     key = child_key(run, function, args, kwargs)
     current_task(run).drop_undos()
-    keys_name = run.next_id(f"keys {function.name} {options.get('id', '')} {digest(function._parameters, args, kwargs, packed)}")
+    arguments = digest(function._parameters, args, kwargs, packed, run.may_have_old_keys)
+    keys_name = run.next_id(f"keys {function.name} {options.get('id', '')} {arguments}")
     header = run.header_for(keys_name, not function._is_remote and (function._app._is_strict or run.has_store or has_notes(packed)))
     child = Child(run, run.next_id(f"child {function.name}"), function.name)
     # The parent's own id would grow with each generation, and repeats after continue-as-new.

@@ -256,4 +256,5 @@ class Context(Calls):
             run.refuse("the next run would lack what a running update still changes: first await ctx.wait_for_updates()")
         parameters = run.function._parameters
         packed = run.stored(run.rules.pack_arguments, parameters, args, kwargs, what=f"the input of {run.function.name}")
-        raise ContinueAsNew(packed, digest(parameters, args, kwargs, packed), run.convert(run.function._key_of, args, kwargs))
+        arguments = digest(parameters, args, kwargs, packed, run.may_have_old_keys)
+        raise ContinueAsNew(packed, arguments, run.convert(run.function._key_of, args, kwargs))

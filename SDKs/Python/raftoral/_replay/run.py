@@ -33,6 +33,9 @@ from .updates import Updates
 from .variables import of_function
 from .wakeups import LostWakeups, Wakeup, describe
 
+# Tells a child or a next run that release 0.5 has never derived keys from its own.
+_NEW_KEYS_HEADER = "raftoral-new-keys"
+
 
 class ContinueAsNew(BaseException):
     """Carries the arguments of the next run, their digest, and their key."""
@@ -46,6 +49,8 @@ class Run(RunState):
     # The id by which its parent knows it, also after a reset.
     first_run_id = ""
     parent: pb.WorkflowExecution | None = None
+    # Whether release 0.5 may have run with its keys. Its format cannot tell, because a reset may change that.
+    may_have_old_keys = True
     is_cancel_requested = False
     # The last event that it has read, apart from those of a workflow task that the server may discard.
     read_id = 0
@@ -99,6 +104,7 @@ class Run(RunState):
             # A retry, a cron schedule and a copied start repeat the headers of another run.
             is_fresh = started.initiator in (0, pb.CONTINUE_AS_NEW_INITIATOR_WORKFLOW)
             is_own = is_fresh and (started.continued_execution_run_id or started.parent_initiated_event_id)
+            self.may_have_old_keys = (_NEW_KEYS_HEADER if is_own else FORMAT_HEADER) not in fields
             if is_own and KEYS_HEADER in fields:
                 self.original_id = values.take(fields[KEYS_HEADER])
             if is_own and SIGNALS_HEADER in fields:
@@ -150,6 +156,8 @@ class Run(RunState):
         """For a child or the next run. If a reset or a restore starts that again under this name, it has the same keys."""
         header = pb.Header(fields=self.header.fields if self.header else {})
         values.put(self.key(name), header.fields[KEYS_HEADER])
+        if not self.may_have_old_keys:
+            values.put(None, header.fields[_NEW_KEYS_HEADER])
         if needs_format_2:
             values.put(None, header.fields[FORMAT_HEADER])
         return header

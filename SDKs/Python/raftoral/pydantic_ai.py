@@ -79,7 +79,7 @@ class _DurableAgent(Generic[Output]):
         steps.is_nested = lambda: getattr(get_current_run_context(), "run_id", run_id) != run_id
 
         async def loop() -> Any:
-            with replay_scope(is_replaying=lambda: steps.run.is_replaying or steps.run.is_copy or steps.run.is_evicted):
+            with replay_scope(is_replaying=steps.run.is_repeating):
                 return await agent.run(user_prompt, **arguments)
 
         try:

@@ -6,6 +6,8 @@ from functions.sites import Site
 from support.grpc_proxy import Proxy
 
 HEARTBEAT, COMPLETED, POLL = "RecordActivityTaskHeartbeat", "RespondActivityTaskCompleted", "PollActivityTaskQueue"
+# A result comes by this call, unless it is late, large, or of a run that the worker has not cached.
+FINISH = "FinishStep"
 
 
 @pytest.fixture

@@ -90,7 +90,7 @@ def test_a_pause_that_another_server_has_made_a_failure_stalls(history):
 
 
 def test_a_strict_run_replays_the_steps_that_a_limit_has_held_back(history, monkeypatch):
-    monkeypatch.setattr("raftoral._worker.workflow_task.OPEN_WORK_COUNT_MAX", 2)
+    monkeypatch.setattr("raftoral._worker.decisions.OPEN_WORK_COUNT_MAX", 2)
     names = ["\ud83c", "\\ud83c", "x" * 1200 + "a" + "x" * 50, "x" * 1200 + "b" + "x" * 50, "ü" * 500]
 
     async def work(ctx):

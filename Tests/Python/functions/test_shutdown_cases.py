@@ -5,7 +5,7 @@ import signal
 import pytest
 from grpc import StatusCode
 
-from functions.proxied_sites import COMPLETED, HEARTBEAT, refusal, shorten_leases, site  # noqa: F401
+from functions.proxied_sites import COMPLETED, FINISH, HEARTBEAT, refusal, shorten_leases, site  # noqa: F401
 from functions.sites import needs_raftoral
 from support.nodes import PATIENCE, wait_for
 
@@ -16,14 +16,14 @@ FAILED, DOWN = "RespondActivityTaskFailed", refusal(StatusCode.UNAVAILABLE)
 
 def finish_unconfirmed(site, is_late):
     """Returns a run whose result the cluster does not take. A late result follows the report of a timeout."""
-    site.hooks[COMPLETED] = DOWN
+    site.hooks[method := COMPLETED if is_late else FINISH] = DOWN
     if is_late:
         site.hooks[FAILED] = lambda call: call.response()
     run = site.start("stages", [{"name": "pay", "size": 9} | ({"thread": True, "gate": "up", "timeout": 0.2} if is_late else {})])
     if is_late:
         wait_for("the timeout", lambda: FAILED in site.proxy.methods)
         site.open_gate("up")
-    wait_for("the result", lambda: COMPLETED in site.proxy.methods)
+    wait_for("the result", lambda: method in site.proxy.methods)
     return run
 
 

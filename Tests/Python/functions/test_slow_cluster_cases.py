@@ -8,7 +8,7 @@ from grpc import StatusCode
 from raftoral import CallError
 from raftoral._wire import pace
 
-from functions.proxied_sites import COMPLETED, HEARTBEAT, POLL, refusal, shorten_leases, site  # noqa: F401
+from functions.proxied_sites import COMPLETED, FINISH, HEARTBEAT, POLL, refusal, shorten_leases, site  # noqa: F401
 from functions.sites import needs_raftoral, result
 from support.grpc_proxy import Proxy
 from support.nodes import PATIENCE, wait_for
@@ -117,14 +117,14 @@ def test_an_announced_switch_aborts_no_attempt_until_a_server_has_answered(site)
 
 def test_a_result_outlasts_slow_commits_beside_quick_heartbeats_and_needs_no_lease(site):
     shorten_leases(site, 2)
-    site.hooks[COMPLETED] = refusal(StatusCode.DEADLINE_EXCEEDED)
+    site.hooks[FINISH] = refusal(StatusCode.DEADLINE_EXCEEDED)
     site.open_gate("up")
     site.worker(timeout=0)
     run = site.start("pays", {})
-    await_calls(site, COMPLETED, 8)
+    await_calls(site, FINISH, 8)
     site.hooks[HEARTBEAT] = refusal(StatusCode.NOT_FOUND)
-    await_calls(site, COMPLETED, 4)
-    del site.hooks[COMPLETED]
+    await_calls(site, FINISH, 4)
+    del site.hooks[FINISH]
     assert result(run) == "paid"
 
 
@@ -136,7 +136,7 @@ def test_a_result_after_the_timeout_is_sent_unless_the_body_has_seen_its_abortio
     run = site.start("pays", {"timeout": 0.2, "choice": "pause", "deaf": True})
     wait_for("both timeouts", lambda: site.proxy.methods.count("RespondActivityTaskFailed") >= 2)
     site.open_gate("up")
-    assert result(run) == "paid" and site.proxy.methods.count(COMPLETED) == 1
+    assert result(run) == "paid" and site.proxy.methods.count(COMPLETED) == 1 and FINISH not in site.proxy.methods
 
 
 def test_a_result_shows_that_the_last_batch_is_lost(site):

@@ -5,8 +5,10 @@ import subprocess
 
 import grpc
 import pytest
+from temporalio.api.workflowservice.v1 import RespondActivityTaskCompletedRequest
 
 from functions.pauses import await_pause
+from functions.proxied_sites import COMPLETED, FINISH
 from functions.sites import Site, failure, interpreter, needs_raftoral, result
 from functions.slow_uplink import SlowUplink
 from support.grpc_proxy import Proxy
@@ -46,7 +48,9 @@ def begun(site):
 
 def test_a_result_that_cannot_be_stored_or_delivered_starts_no_compensation(site):
     def refuse(call):
-        if call.method == "RespondActivityTaskCompleted":
+        if call.method in (COMPLETED, FINISH):
+            # FinishStep has the same fields, and its further ones survive as unknown.
+            call.request = RespondActivityTaskCompletedRequest.FromString(call.data)
             if (payload := call.request.result.payloads[0]).data == b'"x"':
                 call.fail(grpc.StatusCode.PERMISSION_DENIED, "a firewall dislikes it")
             # Only the node sees that this one is too large.
@@ -82,16 +86,16 @@ def test_a_result_outlasts_an_outage_and_pauses_if_only_it_is_refused(site):
         if call.method in refused:
             call.fail(grpc.StatusCode.ABORTED)
 
-    refused = {"RespondActivityTaskCompleted", "RecordActivityTaskHeartbeat"}
+    refused = {COMPLETED, FINISH, "RecordActivityTaskHeartbeat"}
     proxy = site.enter_context(Proxy(site.address, refuse))
     worker = site.worker(address=proxy.address, timeout=0)
     run = site.start("ships", 1)
-    wait_for("more calls than refusals may count", lambda: proxy.methods.count("RespondActivityTaskCompleted") > 4)
+    wait_for("more calls than refusals may count", lambda: proxy.methods.count(FINISH) > 4)
     refused.clear()
     assert result(run) == "x"
     worker.end()
 
-    refused.add("RespondActivityTaskCompleted")
+    refused |= {COMPLETED, FINISH}
     site.configure(lease=6)
     site.worker(address=proxy.address, timeout=0)
     assert "the proxy fails" in await_pause(site, site.start("ships", 1), "UnstorableResult")

@@ -21,6 +21,7 @@ from .blocks import Saga
 from .calls import Calls, begin_child
 from .definitions import TypedDefinition
 from .groups import await_cancellation
+from .held_lines import holdable
 from .internals import calling_line, running_loop
 from .loop import current_task
 from .maps.batches import Batches
@@ -61,14 +62,14 @@ class Context(Calls):
     @functools.cached_property
     def logger(self) -> logging.LoggerAdapter[logging.Logger]:
         """A logger that is silent during replay. Its records have `workflow_id`."""
-        logger = _RunLogger(logging.getLogger(f"raftoral.functions.{self._run.function.name}"), {"workflow_id": self.id})
+        logger = _RunLogger(holdable(logging.getLogger(f"raftoral.functions.{self._run.function.name}")), {"workflow_id": self.id})
         logger.run = self._run
         return logger
 
     @property
     def is_replaying(self) -> bool:
         """Whether the code repeats what it has done before. Use it only to silence logs and metrics, and never to choose a step."""
-        return _is_repeating(self._run)
+        return running_loop() is self._run and self._run.is_repeating()
 
     async def sleep(self, span: Duration) -> None:
         """Sleeps durably for a number of seconds or a `timedelta`. No worker is needed while it sleeps."""

@@ -91,6 +91,8 @@ def _task_completed(run: Run, event: pb.WorkflowTaskCompletedEventAttributes, _:
 
 @_on("workflow_execution_signaled")
 def _signaled(run: Run, event: pb.WorkflowExecutionSignaledEventAttributes, event_id: int) -> None:
+    if event.signal_name != STREAM_SIGNAL:
+        run.message_id = event_id
     if event.signal_name == WAKE_SIGNAL:
         run.wakeup_count += 1
         run.was_woken_from_outside = not run.is_replaying
@@ -118,7 +120,11 @@ def _step_scheduled(run: Run, event: pb.ActivityTaskScheduledEventAttributes, ev
 
 @_on("activity_task_completed")
 def _step_completed(run: Run, event: pb.ActivityTaskCompletedEventAttributes, event_id: int) -> None:
-    step, result = run.recorded.pop(event.scheduled_event_id), event.result
+    complete_step(run, event.scheduled_event_id, event.result, event_id)
+
+
+def complete_step(run: Run, scheduled_id: int, result: pb.Payloads, event_id: int) -> None:
+    step = run.recorded.pop(scheduled_id)
     if isinstance(step, Step) and step.digest and len(result.payloads) > 1:
         run.order = run.order or Order()
         run.order.compare_result(step, event_id, result.payloads[1].data)

@@ -54,6 +54,12 @@ class Run(RunState):
     is_cancel_requested = False
     # The last event that it has read, apart from those of a workflow task that the server may discard.
     read_id = 0
+    # The last event that has brought a signal or an update.
+    message_id = 0
+    # Its last events are a forecast, which the server has yet to confirm.
+    is_assuming = has_read_clock = False
+    # In this workflow task, the code has read something that no forecast has.
+    needs_real_task = False
     # Whether a completed workflow task has recorded its rules.
     has_recorded_rules = False
     # The signal whose timeout is about to begin.
@@ -162,9 +168,20 @@ class Run(RunState):
             values.put(None, header.fields[FORMAT_HEADER])
         return header
 
+    def is_repeating(self) -> bool:
+        """For code that silences its own effects. These cannot be held back, so they stay silent until the real task."""
+        self.needs_real_task = True
+        return self.is_replaying or self.is_evicted or self.is_copy or self.is_assuming
+
     def time(self) -> float:
+        self.needs_real_task = True
+        return self.clock()
+
+    def clock(self) -> float:
         now = max(self.latest_time, float(self.event.event_time.seconds + self.event.event_time.nanos / 1e9))
-        if not self.is_read_only:
+        if self.is_assuming:
+            self.has_read_clock = True
+        elif not self.is_read_only:
             self.latest_time = now
         return now
 
@@ -173,14 +190,17 @@ class Run(RunState):
     ) -> Timer:
         """Timers are counted by their purposes, so that changed code cannot take that of a sleep for a timeout."""
         self.check_access()
-        if self.rules.format == 1 or internals.ends_sleep(callback):
+        is_sleep = internals.ends_sleep(callback)
+        if self.rules.format == 1 or is_sleep:
             purpose = title = "sleep"
         elif self.timed_signal is None:
             purpose = title = "timeout"
         else:
             purpose, title = f"receive {self.timed_signal}", f"signal '{self.timed_signal}'"
         timer = Timer(self, purpose, delay)
-        timer.due, timer.callback = self.time() + delay, functools.partial(callback, *args)
+        # No code gets the timer of a sleep, so none can read when it is due.
+        timer.due = (self.clock() if is_sleep else self.time()) + delay
+        timer.callback = functools.partial(callback, *args)
         timer.context = context or contextvars.copy_context()
         if self.rules.format > 1:
             timer.summary = title + internals.calling_line()

@@ -99,6 +99,9 @@ class RunState(RunLoop):
     def is_over(self) -> bool:
         return self.main.done()
 
+    def has_recorded_work(self) -> bool:
+        return bool(self.recorded) and any(one.is_work for one in self.recorded.values())
+
     def next_id(self, name: str) -> str:
         """For operations other than steps. Their ids have no `#`, so they clash with none."""
         count = self.counts[name] = self.counts.get(name, 0) + 1

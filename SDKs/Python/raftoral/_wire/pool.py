@@ -17,7 +17,7 @@ _SERVICES = {
     "temporal.api.testservice.v1": "TestService",
 }
 # The calls of a package's further services.
-_SERVICES_BY_CALL = {"GetWaits": "DiagnosisService", "GetPausedSteps": "StepService", "AnswerStep": "StepService"}
+_SERVICES_BY_CALL = {"GetWaits": "DiagnosisService"} | dict.fromkeys(("GetPausedSteps", "AnswerStep", "FinishStep"), "StepService")
 
 pool = descriptor_pool.DescriptorPool()
 

@@ -8,7 +8,7 @@ import types
 from collections.abc import Sequence
 from typing import Any, Protocol
 
-from .._errors import Unfit, Unstorable, UsageError, log
+from .._errors import LOGGED_ONCE, Unfit, Unstorable, UsageError, log
 from . import schema as pb
 from . import values
 from .sets import HAS_FIXED_SEED, with_sorted_sets
@@ -43,7 +43,7 @@ def _log_once(what: str, problem: Problem) -> None:
     key = (what.partition("#")[0], problem.reason, *(step for step in problem.path if isinstance(step, str)))
     if key not in _logged and len(_logged) < LOGGED_LOSS_COUNT_MAX:
         _logged.add(key)
-        log.warning("%s does not come back as it was stored: %s. A strict app refuses this", what, problem)
+        log.warning("%s does not come back as it was stored: %s. A strict app refuses this", what, problem, extra=LOGGED_ONCE)
 
 
 def _recorded(pins: Pins | None, key: str) -> dict[str, Any] | None:

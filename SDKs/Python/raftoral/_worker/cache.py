@@ -3,6 +3,7 @@
 import collections
 import dataclasses
 
+from .._replay.forecast import Forecast
 from .._replay.run import Run
 
 CACHED_RUN_COUNT = 1_000
@@ -19,6 +20,7 @@ class Entry:
     # Of the last workflow task that it has completed. A copy, which only supplies the bodies of steps, has none.
     started_id: int | None = None
     large_byte_count: int = 0
+    forecast: Forecast | None = None
 
 
 class Cache:

@@ -52,6 +52,7 @@ class Pool(Protocol):
     middleware: Sequence[Middleware]
     # Unlike tracing, the user's middleware may act.
     has_user_middleware: bool
+    finish: Callable[["Execution", reports.Completed], None]
 
     def report(self, workflow_id: str, error: BaseException) -> None: ...
     def free_thread(self, execution: "Execution") -> None: ...
@@ -201,7 +202,10 @@ class Execution:
         if self.began is None and not self.is_in_body and isinstance(report, reports.Failed):
             report.failure.source = reports.UNBEGUN_SOURCE
             self.news = "unused hand-out"
-        reports.Delivery(self.lease, report, self.delivered, self.emitter.sequence if self.emitter else 0).send()
+        if isinstance(report, reports.Completed) and not self.emitter and not self.abortion:
+            self.pool.finish(self, report)
+        else:
+            reports.Delivery(self.lease, report, self.delivered, self.emitter.sequence if self.emitter else 0).send()
 
     def delivered(self, report: reports.Report, error: CallError | None) -> None:
         self.is_delivered = True

@@ -12,9 +12,11 @@ from .._wire import schema as pb
 from .._wire.channel import Channel
 from .cache import Cache
 from .large_values import LargeValues
+from .points import Points
 
 
 class _Steps(Protocol):
+    def eager_slot_count(self) -> int: ...
     def reserve(self, step: Step, /) -> bool: ...
     def release(self, steps: Iterable[Step], /) -> None: ...
     def take(self, task: pb.PollActivityTaskQueueResponse, sent: float, step: Step | None, /) -> None: ...
@@ -39,6 +41,9 @@ class TaskOwner(Protocol):
     worker: RunWorker
     cache: Cache
     large: LargeValues
+    points: Points
+    makes_forecasts: bool
+    version_fields: bytes
     plain_fields: bytes
     sticky_fields: bytes
 

@@ -156,35 +156,55 @@ class Delivery:
 
     refusal_count = busy_count = 0
     is_substitute = False
+    # Another thread has sent the report, too.
+    is_duplicated = False
 
-    def __init__(self, lease: Lease, report: Report, ended: Callable[[Report, CallError | None], None], batch_count: int) -> None:
+    def __init__(self, lease: Lease, report: Report, ended: Callable[[Report, CallError | None], None], batch_count: int = 0) -> None:
         self.lease, self.report, self.ended = lease, report, ended
         self.batch_count, self.heard = batch_count, lease.answered
+        self.data = self.encoded()
 
-    def send(self) -> None:
+    def encoded(self) -> bytes:
         report, client = self.report, self.lease.client
         report.task_token = self.lease.task.task_token
         report.namespace = client.settings.namespace
         report.identity = client.identity
         if self.batch_count and isinstance(report, Completed):
             report.identity += f"{BATCH_COUNT_MARK}{self.batch_count}"
-        client.channel.send(_METHODS[type(report)], report.SerializeToString(), self.answered)
+        return report.SerializeToString()
 
-    def answered(self, error: CallError | None, _: object) -> None:
-        lease, channel = self.lease, self.lease.client.channel
-        if not error or error.code == "NOT_FOUND" or channel.is_closed:
-            return self.ended(self.report, error)
-        if lease.answered > self.heard:
-            self.heard = lease.answered
-            self.refusal_count += error.code not in _BUSY_CODES
-            self.busy_count += self.report.ByteSize() > SMALL_BYTE_COUNT_MAX
-        is_passing = error.code in PASSING_CODES or error.code == "UNAUTHENTICATED"
-        if is_passing and self.refusal_count < REFUSAL_COUNT_MAX and self.busy_count < BUSY_COUNT_MAX:
-            channel.loop.call_later(_RESEND_SECONDS, self.send)
-            return None
-        if self.is_substitute or isinstance(self.report, Cancelled):
-            return self.ended(self.report, error)
-        self.report = _shortened(self.report, error) if isinstance(self.report, Failed) else _unstorable(error)
-        self.is_substitute = True
+    def send(self) -> None:
+        self.lease.channel.send(_METHODS[type(self.report)], self.data, self.answered)
+
+    def send_anew(self) -> None:
         self.refusal_count = self.busy_count = 0
         self.send()
+
+    def is_final(self, error: CallError) -> bool:
+        return error.code == "NOT_FOUND" or self.lease.channel.is_closed
+
+    def end(self, error: CallError | None) -> None:
+        self.ended(self.report, None if error and self.is_duplicated and error.code == "NOT_FOUND" else error)
+
+    def repeats(self, error: CallError, send: Callable[[], None], may_be_dropped: bool) -> bool:
+        """Calls `send` later, unless the error counts as a refusal. `may_be_dropped`: a proxy may single this request out."""
+        if self.lease.answered > self.heard:
+            self.heard = self.lease.answered
+            self.refusal_count += error.code not in _BUSY_CODES
+            self.busy_count += may_be_dropped
+        is_passing = error.code in PASSING_CODES or error.code == "UNAUTHENTICATED"
+        if is_repeated := is_passing and self.refusal_count < REFUSAL_COUNT_MAX and self.busy_count < BUSY_COUNT_MAX:
+            self.lease.channel.loop.call_later(_RESEND_SECONDS, send)
+        return is_repeated
+
+    def answered(self, error: CallError | None, _: object) -> None:
+        if not error or self.is_final(error):
+            return self.end(error)
+        if self.repeats(error, self.send, may_be_dropped=len(self.data) > SMALL_BYTE_COUNT_MAX):
+            return None
+        if self.is_substitute or isinstance(self.report, Cancelled):
+            return self.end(error)
+        self.report = _shortened(self.report, error) if isinstance(self.report, Failed) else _unstorable(error)
+        self.is_substitute = True
+        self.data = self.encoded()
+        self.send_anew()

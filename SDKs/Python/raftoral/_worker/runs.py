@@ -18,9 +18,11 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.messages import duration
 from .cache import Cache, Entry
+from .decisions import Completion, Decisions
 from .large_values import LargeValues
 from .owners import RunWorker
-from .workflow_task import Completion, WorkflowTask, query_result
+from .points import Points
+from .workflow_task import WorkflowTask, query_result
 
 # The wake-ups from outside that a run's history records. Each causes a replay, which may cause the next one.
 WAKEUP_COUNT_MAX = 3
@@ -28,6 +30,8 @@ WAKEUP_COUNT_MAX = 3
 _WOKEN_COUNT_MAX = 1_000
 # Workflow tasks that a worker has at a time.
 TASK_COUNT_MAX = 500
+# The queries that wait for the response to one workflow task. Further ones share a replay.
+HELD_QUERY_COUNT_MAX = 100
 # A caller in this process asks the cluster for a result once its run has been quiet for this long.
 SHORTCUT_SECONDS = 0.2
 
@@ -36,18 +40,22 @@ Replayed = Callable[[Run, BaseException | None], None]
 
 
 class Runs:
+    makes_forecasts = False
+
     def __init__(self, worker: RunWorker, cached_count: int) -> None:
         internals.check()
         self.worker, self.cache = worker, Cache(cached_count)
         self.large = LargeValues(worker.client)
-        self.tasks: dict[str, WorkflowTask] = {}
+        self.points = Points()
+        self.tasks: dict[str, Decisions] = {}
         self.wakeups: dict[str, Wakeup] = {}
         self.rooms: weakref.WeakValueDictionary[str, Room] = weakref.WeakValueDictionary()
         # Those who wait for the next replay of a run, while one is under way.
         self.replays: dict[tuple[str, str], list[Replayed]] = {}
         self.shortcuts: dict[str, tuple[asyncio.Future[pb.Payloads | None], float]] = {}
         pinned: dict[str, Any] = {"versioning_behavior": pb.VERSIONING_BEHAVIOR_PINNED} if worker.version else {}
-        self.plain_fields: bytes = Completion(**worker.sender, **worker.version, **pinned).SerializeToString()
+        self.version_fields: bytes = Completion(**worker.version, **pinned).SerializeToString()
+        self.plain_fields: bytes = Completion(**worker.sender).SerializeToString() + self.version_fields
         sticky = {"worker_task_queue": worker.sticky_queue, "schedule_to_start_timeout": duration(1)}
         self.sticky_fields: bytes = (
             self.plain_fields + Completion(sticky_attributes=sticky, return_new_workflow_task=True).SerializeToString()
@@ -123,14 +131,17 @@ class Runs:
         # The pace may have halved since the call began.
         if now - sent > self.worker.lease + 2 * self.worker.channel.pace.seconds(now):
             return None
-        if shortcut := self.shortcuts.get(run_id):
-            self.shortcuts[run_id] = shortcut[0], now
         if current := self.tasks.get(run_id):
             # The next task can overtake the answer to a completion.
             current.next = task, sent
         else:
-            self.tasks[run_id] = current = WorkflowTask(self, task, run_id)
-            current.begin()
+            self.begin_task(begun := WorkflowTask(self, task, run_id), now)
+            begun.begin()
+
+    def begin_task(self, task: Decisions, now: float) -> None:
+        self.tasks[task.run_id] = task
+        if shortcut := self.shortcuts.get(task.run_id):
+            self.shortcuts[task.run_id] = shortcut[0], now
 
     def end_task(self, run_id: str) -> None:
         if following := self.tasks.pop(run_id).next:
@@ -224,6 +235,17 @@ class Runs:
         # After a repair the task names the former run, but its step is open in the current one.
         self.replay(workflow_id, "", replayed)
 
+    def find_queried(self, task: pb.PollWorkflowTaskQueueResponse, then: Callable[[Run | None], None]) -> None:
+        """A query may see a later state than the server had for it, but only one that is stored."""
+        run_id, started_id = task.workflow_execution.run_id, task.previous_started_event_id
+        entry, current = self.cache.entries.get(run_id), self.tasks.get(run_id)
+        if task.history.events:
+            then(None)
+        elif current and current.sent and started_id <= current.started_id and len(current.queries) < HELD_QUERY_COUNT_MAX:
+            current.queries.append(then)
+        else:
+            then(entry.run if entry and entry.started_id == started_id else None)
+
     def take_query(self, task: pb.PollWorkflowTaskQueueResponse) -> None:
         async def load() -> None:
             await self.large.load_requests(task.workflow_execution.workflow_id, [await self.worker.channel.decode(task.query)])
@@ -243,11 +265,13 @@ class Runs:
             self.after(respond(run, query_result(run, task.query, error)), lambda *_: None)
 
         def decoded(_: object, error: BaseException | None) -> None:
-            entry, events = self.cache.entries.get(task.workflow_execution.run_id), task.history.events
-            if entry and not events and entry.started_id == task.previous_started_event_id:
-                answer(entry.run, error)
-            else:
-                names = task.workflow_execution
-                self.replay(names.workflow_id, names.run_id, lambda run, failure: answer(run, error or failure))
+            def found(cached: Run | None) -> None:
+                if cached:
+                    answer(cached, error)
+                else:
+                    names = task.workflow_execution
+                    self.replay(names.workflow_id, names.run_id, lambda run, failure: answer(run, error or failure))
+
+            self.find_queried(task, found)
 
         self.after(load(), decoded)

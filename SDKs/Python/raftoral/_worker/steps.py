@@ -16,6 +16,7 @@ from .execution import Execution
 from .keeper import Keeper
 from .lease import Lease
 from .polls import Poller, Polls, share
+from .reports import Completed
 from .threads import Threads
 
 # Idle queues share their last room, so their polls can bring too much. After this wait, such an attempt is given back.
@@ -25,6 +26,7 @@ THREAD_COUNT = 100
 
 Task = pb.PollActivityTaskQueueResponse
 FindStep = Callable[[Task, Callable[[Step | BaseException], None]], None]
+Finish = Callable[[Execution, Completed], None]
 
 
 class _Worker(Poller, Protocol):
@@ -33,9 +35,9 @@ class _Worker(Poller, Protocol):
 
 class Steps:
     def __init__(
-        self, worker: _Worker, find_step: FindStep, slot_count: int, thread_count: int | None, middleware: Sequence[Middleware]
+        self, worker: _Worker, find_step: FindStep, finish: Finish, slot_count: int, thread_count: int | None, middleware: Sequence[Middleware]
     ) -> None:
-        self.worker, self.find_step = worker, find_step
+        self.worker, self.find_step, self.finish = worker, find_step, finish
         self.report = worker.report
         self.client: Client = worker.client
         self.slot_count = slot_count
@@ -71,6 +73,12 @@ class Steps:
     def free_slot_count(self) -> int:
         return self.slot_count - len(self.attempts) - len(self.reserved)
 
+    def eager_slot_count(self) -> int:
+        count = self.free_slot_count()
+        for polls in self.polls.values():
+            count -= polls.open_count
+        return count
+
     def free_thread_count(self) -> int:
         return self.thread_count - len(self.in_threads) - len(self.reserved_threads) - len(self.unknown) - len(self.surplus)
 
@@ -93,9 +101,7 @@ class Steps:
 
     def reserve(self, step: Step) -> bool:
         """Decides whether the step is to come back with the answer to its workflow task."""
-        room = self.free_slot_count()
-        for polls in self.polls.values():
-            room -= polls.open_count
+        room = self.eager_slot_count()
         if needs_thread := step.needs_thread():
             self.note_thread(step)
             room = min(room, self.free_thread_count() - sum(polls.open_count for polls in self.threaded_polls()))

@@ -13,8 +13,8 @@ _THREADS_ADVICE = "If steps compute in threads, lower `threads` and run more pro
 
 
 class Watchdog:
-    def __init__(self, lease: float, has_many_threads: Callable[[], bool]) -> None:
-        self.has_many_threads = has_many_threads
+    def __init__(self, lease: float, has_many_threads: Callable[[], bool], on_look: Callable[[], None]) -> None:
+        self.has_many_threads, self.on_look = has_many_threads, on_look
         self.lease, self.thread_id, self.is_stopped = lease, threading.get_ident(), threading.Event()
         # Looks are counted instead of time, because nobody is to blame if the whole process is frozen.
         self.look_count = 0
@@ -29,6 +29,7 @@ class Watchdog:
     def watch(self) -> None:
         count_max = max(4, round(self.lease / 5 / _LOOK_SECONDS))
         while not self.is_stopped.wait(_LOOK_SECONDS):
+            self.on_look()
             self.look_count += 1
             if self.look_count == count_max and (frame := frames_of_threads().get(self.thread_id)):
                 if self.has_many_threads():

@@ -25,6 +25,7 @@ from .attempt import Middleware
 from .builds import warn_of_first_build
 from .cache import CACHED_RUN_COUNT
 from .execution import ABORT_SECONDS
+from .finishes import Finishes
 from .polls import Polls
 from .runs import Runs
 from .steps import Steps
@@ -121,9 +122,9 @@ class Worker:
                 "worker_versioning_mode": mode,
             }
         self.runs = Runs(self, options.get("cache", CACHED_RUN_COUNT))
-        self.steps = Steps(
-            self, self.runs.find_step, options.get("slots", 1_000), options.get("threads"), options.get("middleware", ())
-        )
+        self.finishes = Finishes(self.runs)
+        sizes = options.get("slots", 1_000), options.get("threads")
+        self.steps = Steps(self, self.runs.find_step, self.finishes.deliver, *sizes, options.get("middleware", ()))
         queues = [{"name": app.queue}, *([self.sticky_queue] if self.runs.cache.count_max else [])] if app.queue in self.queues else []
         self.polls = [Polls(self, pb.PollWorkflowTaskQueue, queue, self.runs.take, self.poll) for queue in queues]
 
@@ -149,7 +150,7 @@ class Worker:
         await self.app._limits.declare(self.client)
         declarations = Declarations(self.client, [(self.app._functions[name], when) for name, when in self.schedules.items()])
         await declarations.wait(_DECLARE_SECONDS_BEFORE)
-        self.client.worker, self.watchdog = self, Watchdog(self.lease, lambda: self.steps.keeper.is_active)
+        self.client.worker, self.watchdog = self, Watchdog(self.lease, lambda: self.steps.keeper.is_active, self.finishes.rescue.look)
         self.channel.spawn(self.follow_limits())
         self.channel.spawn(self.app._limits.warn_of_differences(self.client))
         if self.version and self.app._build:

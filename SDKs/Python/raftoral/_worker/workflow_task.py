@@ -2,14 +2,13 @@
 
 import copy
 import functools
+import time
 
-from .._errors import CallError, Mismatch, UsageError
+from .._errors import CallError, Mismatch
 from .._replay.formats import flags_of
-from .._replay.history import feed, seen_marker
-from .._replay.operations import Activity, Step
+from .._replay.history import feed
 from .._replay.run import Run
-from .._replay.state import Operation
-from .._replay.waits import STACK_QUERY, check_waits, stack_trace, wait_marker
+from .._replay.waits import STACK_QUERY, stack_trace
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import payloads_of
@@ -17,22 +16,13 @@ from .._wire.failures import new_failure
 from .._wire.references import REFERENCE_ENCODING
 from .._wire.rules import Rules
 from .cache import Entry
-from .map_results import is_small, lack_of_room, sends_results
+from .decisions import COMPLETION_SECONDS, Completion, Decisions, repeat_seconds
+from .map_results import lack_of_room
 from .owners import TaskOwner
 
-# The steps, children and sent signals that a run has open. Further ones wait in the worker.
-OPEN_WORK_COUNT_MAX = 1_000
-# The inputs that one workflow task sends. Further ones follow in the next.
-INPUT_BYTE_COUNT_MAX = 1 << 20
-# A run stops at this part of its history's limits, because the server would terminate it at the end.
-HISTORY_SHARE_MAX = 0.95
-# The answer to a completion brings tasks, so it must outlast the first slow commit.
-_COMPLETION_SECONDS = 30
-# Our server gives a repeated call the same attempts. So that call comes within their lease, and also after an outage.
-_REPEAT_SECONDS_MIN, _REPEAT_SECONDS_MAX = 2, 600
-_EVENTS_OF_STEP = 6
+# A completion with eager attempts is repeated through an outage of this length.
+_REPEAT_SECONDS_MAX = 600
 _REFUSALS = "PERMISSION_DENIED", "OUT_OF_RANGE"
-Completion = pb.RespondWorkflowTaskCompletedRequest
 
 
 @functools.cache
@@ -52,25 +42,17 @@ def query_result(run: Run, query: pb.WorkflowQuery, error: BaseException | None 
     return pb.WorkflowQueryResult(result_type=pb.QUERY_RESULT_TYPE_FAILED, error_message=message)
 
 
-class WorkflowTask:
-    next: tuple[pb.PollWorkflowTaskQueueResponse, float] | None = None
-    closing: pb.Command | None = None
-    sent = 0.0
-    # A new step that chooses to pause or has the option `undo`, unless the server is known to offer these.
-    pausing: Activity | None = None
-
+class WorkflowTask(Decisions):
     def __init__(self, runs: TaskOwner, task: pb.PollWorkflowTaskQueueResponse, run_id: str) -> None:
-        self.runs, self.worker, self.task, self.run_id = runs, runs.worker, task, run_id
+        self.task = task
         self.events: list[pb.HistoryEvent] = task.history.events[:]
-        self.eager: dict[str, Step] = {}
-        self.withdrawn: list[Operation] = []
         self.first_id: int = self.events[0].event_id if self.events else 1
         # A whole history may be another one than the cache has seen, after a restore or a deletion.
         entry = runs.cache.take(run_id)
         if entry and not (entry.started_id == task.previous_started_event_id and 1 < self.first_id <= entry.run.read_id + 3):
             entry.run.evict()
             entry = None
-        self.entry = entry or Entry(runs.new_run(task.workflow_execution))
+        super().__init__(runs, run_id, entry or Entry(runs.new_run(task.workflow_execution)), task.started_event_id)
 
     def begin(self) -> None:
         is_partial = self.task.next_page_token or self.entry.started_id is None and self.first_id > 1
@@ -97,7 +79,8 @@ class WorkflowTask:
     def decide(self, events: list[pb.HistoryEvent], error: BaseException | None) -> None:
         if error:
             return self.fail(error)
-        task, run = self.task, self.entry.run
+        task, run, began = self.task, self.entry.run, time.monotonic()
+        run.needs_real_task = False
         try:
             first_id = self.first_id if self.entry.started_id else 1
             if len(events) != task.started_event_id - first_id + 1 or events[-1].event_id != task.started_event_id:
@@ -105,17 +88,20 @@ class WorkflowTask:
             self.entry.byte_count = events[-1].workflow_task_started_event_attributes.history_size_bytes
             feed(run, events, self.renew)
             run = self.entry.run
-            run.room.learn(
-                self.entry.byte_count, is_exact=not run.recorded or not any(one.is_work for one in run.recorded.values())
-            )
+            run.room.learn(self.entry.byte_count, is_exact=not run.has_recorded_work())
             completion = self.completion(run)
         except KeyboardInterrupt:
             raise
         except BaseException as mistake:  # noqa: BLE001
             return self.fail(mistake)
-        if run.parent and sends_results(run, self.closing) and not is_small(self.worker.client, completion.ByteSize()):
+        if (forecast := self.entry.forecast) and forecast.is_met_by(events) and not task.messages:
+            point = self.runs.points.after(forecast.step)
+            point.note_code(run, time.monotonic() - began)
+            if not self.can_travel(completion, completion.ByteSize()):
+                point.back_off()
+        if self.needs_room_in_parent(completion):
             self.runs.after(self.prepare_results(completion), self.send)
-        elif self.worker.client.settings.codec or self.pausing or run.has_store and self.worker.channel.transfers.is_large(completion):
+        elif self.needs_preparation(completion):
             self.runs.after(self.prepare(completion), self.send)
         else:
             self.send(completion, None)
@@ -130,76 +116,12 @@ class WorkflowTask:
         if not run.has_recorded_rules:
             completion.MergeFromString(_first_fields(run.rules))
         if task.messages or run.updates.admitted or run.updates.outcomes:
+            run.message_id = self.started_id
             run.updates.deliver(task.messages, completion)
-        if run.notes:
-            completion.commands.extend(run.notes)
-            run.notes.clear()
-        self.closing = run.closing_command()
-        if self.closing:
-            self.withdrawn = list(run.open.values())
-            last = [seen_marker(run, 0), self.closing]
-        else:
-            check_waits(run)
-            if run.order:
-                run.order.check_unsent(run)
-            self.add_operations(run, completion)
-            last = [seen_marker(run, len(run.unsent)), wait_marker(run)]
-        for command in last:
-            if command:
-                completion.commands.append(command)
+        self.add_commands(run, completion)
         for name in task.queries:
             completion.query_results[name].CopyFrom(query_result(run, task.queries[name]))
         return completion
-
-    def add_operations(self, run: Run, completion: Completion) -> None:
-        commands, steps, byte_count = completion.commands, self.worker.steps, 0
-        for operation in list(run.unwanted.values()):
-            if withdrawal := operation.withdrawal():
-                commands.append(withdrawal)
-                self.withdrawn.append(run.unwanted.pop(operation.id))
-        open_count = sum(one.is_work for one in run.recorded.values()) if run.recorded else 0
-        step_count = sum(isinstance(one, Step) for one in run.recorded.values()) if open_count else 0
-        can_pause = self.worker.client.limits.pauses_steps
-        are_steps_held = False
-        for operation in list(run.unsent.values()):
-            is_step = isinstance(operation, Step)
-            if is_step and are_steps_held or operation.is_work and open_count >= OPEN_WORK_COUNT_MAX:
-                continue
-            if byte_count > INPUT_BYTE_COUNT_MAX:
-                completion.force_create_new_workflow_task = True
-                break
-            if not self.has_room(open_count + 1, step_count if is_step else 0):
-                # A deadline must begin while steps wait for room.
-                if is_step and step_count:
-                    are_steps_held = True
-                    continue
-                # The open work usually needs less room than is set aside for it.
-                if open_count:
-                    break
-                self.refuse_growth()
-            open_count += operation.is_work
-            step_count += is_step
-            if isinstance(operation, Step) and steps.reserve(operation):
-                self.eager[operation.id] = operation
-            if not can_pause and isinstance(operation, Activity) and (operation.is_bound or operation.on_max_attempts == "pause"):
-                self.pausing = operation
-            run.unsent.pop(operation.id).write(completion)
-            if not is_step:
-                byte_count += commands[-1].ByteSize()
-
-    def has_room(self, open_count: int, other_step_count: int) -> bool:
-        limits = self.worker.client.limits
-        has_events = self.task.started_event_id + _EVENTS_OF_STEP * open_count <= HISTORY_SHARE_MAX * limits.history_events
-        # The results of the other open steps may be as large as the largest so far.
-        byte_count = self.entry.byte_count + other_step_count * self.entry.run.room.largest_byte_count
-        return has_events and byte_count <= HISTORY_SHARE_MAX * limits.history_bytes
-
-    def refuse_growth(self) -> None:
-        self.worker.channel.spawn(self.worker.client.learn_limits())
-        raise UsageError(
-            f"the history has {self.task.started_event_id} events and {self.entry.byte_count} bytes, which is near its limit: raise "
-            "that with 'raftoral namespace update --max-history-events' or '--max-history-bytes', and use ctx.continue_as_new"
-        )
 
     async def prepare_results(self, completion: Completion) -> Completion:
         client, run = self.worker.client, self.entry.run
@@ -232,13 +154,13 @@ class WorkflowTask:
     def send(self, completion: Completion, error: BaseException | None) -> None:
         if error:
             return self.fail(error)
-        self.sent = self.worker.loop.time()
         # Encoded messages merge when they are joined.
         common = self.runs.sticky_fields if self.runs.cache.count_max and not self.worker.is_stopping else self.runs.plain_fields
         data = completion.SerializeToString() + common
-        timeout, patience = float(_COMPLETION_SECONDS), self.worker.lease
+        self.note_sent(completion, len(data))
+        timeout, patience = COMPLETION_SECONDS, self.worker.lease
         if self.eager and self.worker.client.limits.pauses_steps:
-            timeout, patience = min(timeout, max(self.worker.lease / 2, _REPEAT_SECONDS_MIN)), _REPEAT_SECONDS_MAX
+            timeout, patience = repeat_seconds(self.worker.lease), _REPEAT_SECONDS_MAX
         self.worker.channel.send(pb.RespondWorkflowTaskCompleted, data, self.answered, timeout, patience)
 
     def answered(self, error: CallError | None, answer: pb.RespondWorkflowTaskCompletedResponse) -> None:
@@ -246,19 +168,9 @@ class WorkflowTask:
             if error.code == "INVALID_ARGUMENT" and "UnhandledCommand" not in error.message or error.code in _REFUSALS:
                 self.worker.report(self.entry.run.workflow_id, error)
             return self.end(keeps_run=False)
-        if self.runs.large.kept:
-            self.runs.large.forget(self.entry.run.workflow_id)
-        for task in answer.activity_tasks:
-            step = self.eager.get(task.activity_id)
-            self.worker.steps.take(task, self.sent, step and step.prepare(task))
-        if self.withdrawn and (tickets := {one.ticket for one in self.withdrawn if isinstance(one, Step)}):
-            self.worker.steps.withdraw(tickets)
         if answer.workflow_task.task_token and not self.next:
             self.next = answer.workflow_task, self.sent
-        self.entry.started_id = answer.reset_history_event_id or self.task.started_event_id
-        if self.closing and self.closing.HasField("complete_workflow_execution_command_attributes"):
-            self.runs.release(self.run_id, self.closing.complete_workflow_execution_command_attributes.result)
-        self.end(keeps_run=not self.closing)
+        self.accept(answer.activity_tasks[:], answer.reset_history_event_id or self.started_id)
 
     def fail(self, error: BaseException) -> None:
         # The server repeats a failed task at once. Later attempts are left to time out, which paces them.
@@ -272,12 +184,3 @@ class WorkflowTask:
             self.runs.after(self.worker.client.call(pb.RespondWorkflowTaskFailed, report), lambda *_: None)
         self.worker.report(self.entry.run.workflow_id, error)
         self.end(keeps_run=False)
-
-    def end(self, keeps_run: bool) -> None:
-        self.worker.steps.release(self.eager.values())
-        if keeps_run:
-            self.runs.cache.put(self.run_id, self.entry)
-        else:
-            self.entry.run.evict()
-            self.runs.release(self.run_id, None)
-        self.runs.end_task(self.run_id)

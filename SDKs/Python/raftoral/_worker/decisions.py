@@ -1,0 +1,163 @@
+"""The commands that a run's history lacks, and what follows once the server has them. The workflow task may be real or assumed."""
+
+from collections.abc import Callable, Sequence
+
+from .._errors import UsageError
+from .._replay.forecast import forecast_after
+from .._replay.history import seen_marker
+from .._replay.operations import Activity, Step
+from .._replay.run import Run
+from .._replay.state import Operation
+from .._replay.waits import check_waits, wait_marker
+from .._wire import schema as pb
+from .cache import Entry
+from .map_results import is_small, sends_results
+from .owners import TaskOwner
+
+# The steps, children and sent signals that a run has open. Further ones wait in the worker.
+OPEN_WORK_COUNT_MAX = 1_000
+# The inputs that one workflow task sends. Further ones follow in the next.
+INPUT_BYTE_COUNT_MAX = 1 << 20
+# A run stops at this part of its history's limits, because the server would terminate it at the end.
+HISTORY_SHARE_MAX = 0.95
+# A result and its decisions share a call if each has at most this size.
+JOINED_BYTE_COUNT_MAX = 64 << 10
+# The answer to a completion brings tasks, so it must outlast the first slow commit.
+COMPLETION_SECONDS = 30.0
+_REPEAT_SECONDS_MIN = 2
+_EVENTS_OF_STEP = 6
+Completion = pb.RespondWorkflowTaskCompletedRequest
+
+
+def repeat_seconds(lease: float) -> float:
+    """Our server gives a repeated call the same attempts, so that call must come within their lease."""
+    return min(COMPLETION_SECONDS, max(lease / 2, _REPEAT_SECONDS_MIN))
+
+
+class Decisions:
+    next: tuple[pb.PollWorkflowTaskQueueResponse, float] | None = None
+    closing: pb.Command | None = None
+    sent = 0.0
+    # A new step that chooses to pause or has the option `undo`, unless the server is known to offer these.
+    pausing: Activity | None = None
+
+    def __init__(self, runs: TaskOwner, run_id: str, entry: Entry, started_id: int) -> None:
+        self.runs, self.worker, self.run_id = runs, runs.worker, run_id
+        self.entry, self.started_id = entry, started_id
+        self.eager: dict[str, Step] = {}
+        self.withdrawn: list[Operation] = []
+        # They wait for the server's response, and get the run if it has taken the commands.
+        self.queries: list[Callable[[Run | None], None]] = []
+
+    def add_commands(self, run: Run, completion: Completion) -> None:
+        if run.notes:
+            completion.commands.extend(run.notes)
+            run.notes.clear()
+        self.closing = run.closing_command()
+        if self.closing:
+            self.withdrawn = list(run.open.values())
+            last = [seen_marker(run, 0), self.closing]
+        else:
+            check_waits(run)
+            if run.order:
+                run.order.check_unsent(run)
+            self.add_operations(run, completion)
+            last = [seen_marker(run, len(run.unsent)), wait_marker(run)]
+        for command in last:
+            if command:
+                completion.commands.append(command)
+
+    def add_operations(self, run: Run, completion: Completion) -> None:
+        commands, steps, byte_count = completion.commands, self.worker.steps, 0
+        for operation in list(run.unwanted.values()):
+            if withdrawal := operation.withdrawal():
+                commands.append(withdrawal)
+                self.withdrawn.append(run.unwanted.pop(operation.id))
+        open_count = sum(one.is_work for one in run.recorded.values()) if run.recorded else 0
+        step_count = sum(isinstance(one, Step) for one in run.recorded.values()) if open_count else 0
+        can_pause = self.worker.client.limits.pauses_steps
+        are_steps_held = False
+        for operation in list(run.unsent.values()):
+            is_step = isinstance(operation, Step)
+            if is_step and are_steps_held or operation.is_work and open_count >= OPEN_WORK_COUNT_MAX:
+                continue
+            if byte_count > INPUT_BYTE_COUNT_MAX:
+                completion.force_create_new_workflow_task = True
+                break
+            if not self.has_room(open_count + 1, step_count if is_step else 0):
+                # A deadline must begin while steps wait for room.
+                if is_step and step_count:
+                    are_steps_held = True
+                    continue
+                # The open work usually needs less room than is set aside for it.
+                if open_count:
+                    break
+                self.refuse_growth()
+            open_count += operation.is_work
+            step_count += is_step
+            if isinstance(operation, Step) and steps.reserve(operation):
+                self.eager[operation.id] = operation
+            if not can_pause and isinstance(operation, Activity) and (operation.is_bound or operation.on_max_attempts == "pause"):
+                self.pausing = operation
+            run.unsent.pop(operation.id).write(completion)
+            if not is_step:
+                byte_count += commands[-1].ByteSize()
+
+    def has_room(self, open_count: int, other_step_count: int) -> bool:
+        limits = self.worker.client.limits
+        has_events = self.started_id + _EVENTS_OF_STEP * open_count <= HISTORY_SHARE_MAX * limits.history_events
+        # The results of the other open steps may be as large as the largest so far.
+        byte_count = self.entry.byte_count + other_step_count * self.entry.run.room.largest_byte_count
+        return has_events and byte_count <= HISTORY_SHARE_MAX * limits.history_bytes
+
+    def refuse_growth(self) -> None:
+        self.worker.channel.spawn(self.worker.client.learn_limits())
+        raise UsageError(
+            f"the history has {self.started_id} events and {self.entry.byte_count} bytes, which is near its limit: raise "
+            "that with 'raftoral namespace update --max-history-events' or '--max-history-bytes', and use ctx.continue_as_new"
+        )
+
+    def needs_preparation(self, completion: Completion) -> bool:
+        is_large = self.entry.run.has_store and self.worker.channel.transfers.is_large(completion)
+        return bool(self.worker.client.settings.codec or self.pausing or is_large)
+
+    def needs_room_in_parent(self, completion: Completion) -> bool:
+        run = self.entry.run
+        return bool(run.parent) and sends_results(run, self.closing) and not is_small(self.worker.client, completion.ByteSize())
+
+    def can_travel(self, completion: Completion, byte_count: int) -> bool:
+        """Whether the call of a result can carry these commands."""
+        return byte_count <= JOINED_BYTE_COUNT_MAX and not (self.needs_preparation(completion) or self.needs_room_in_parent(completion))
+
+    def note_sent(self, completion: Completion, byte_count: int) -> None:
+        self.sent = self.worker.loop.time()
+        entry = self.entry
+        # A forecast keeps the commands in memory.
+        is_wanted = self.runs.makes_forecasts and not self.closing and byte_count <= JOINED_BYTE_COUNT_MAX
+        entry.forecast = forecast_after(entry.run, completion, self.started_id) if is_wanted and not entry.large_byte_count else None
+
+    def accept(self, attempts: Sequence[pb.PollActivityTaskQueueResponse], started_id: int) -> None:
+        if self.runs.large.kept:
+            self.runs.large.forget(self.entry.run.workflow_id)
+        for task in attempts:
+            step = self.eager.get(task.activity_id)
+            self.worker.steps.take(task, self.sent, step and step.prepare(task))
+        if self.withdrawn and (tickets := {one.ticket for one in self.withdrawn if isinstance(one, Step)}):
+            self.worker.steps.withdraw(tickets)
+        self.entry.started_id = started_id
+        while self.queries:
+            self.queries.pop()(self.entry.run)
+        if self.closing and self.closing.HasField("complete_workflow_execution_command_attributes"):
+            self.runs.release(self.run_id, self.closing.complete_workflow_execution_command_attributes.result)
+        self.end(keeps_run=not self.closing)
+
+    def end(self, keeps_run: bool) -> None:
+        self.worker.steps.release(self.eager.values())
+        for query in self.queries:
+            query(None)
+        if keeps_run:
+            self.runs.cache.put(self.run_id, self.entry)
+        else:
+            self.entry.run.evict()
+            self.runs.release(self.run_id, None)
+        self.runs.end_task(self.run_id)

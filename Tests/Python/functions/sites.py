@@ -79,6 +79,8 @@ class Site(contextlib.ExitStack):
     def worker(self, language=None, packages=None, **options):
         given = {"address": self.address, "queue": self.queue, **self.options, **options}
         command = command_of(language or self.language, given.get("program", "worker"), packages)
+        if "step_calls" in given:
+            command = ["env", f"RAFTORAL_STEP_CALLS={given['step_calls']}", *command]
         self.processes.started.append(worker := Program([*command, json.dumps(given, default=str)], self.folder))
         self.callback(lambda: print(worker.err.text[-3000:]))
         wait_for("the worker serves", lambda: "serving" in worker.out.text or not worker.is_running)

@@ -129,7 +129,7 @@ package final class Runs {
     // MARK: - Reading the store
 
     /// A read stays queued when its caller leaves, so the number of open calls does not bound the reads.
-    private var obstacleToReading: GRPCStatus? {
+    var obstacleToReading: GRPCStatus? {
         let count = storeReadCount + loader.waiterCount
         guard count >= group.node.limits.node.pendingReadCountMax else { return nil }
         return CommandError.overloaded("node \(group.node.id) has \(count) reads of its disk waiting: try again later")

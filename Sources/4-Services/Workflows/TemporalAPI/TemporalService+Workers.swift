@@ -141,7 +141,8 @@ extension TemporalService {
             if let refusal { call.fail(refusal) } else { call.respond([]) }
         }
         let id = RunID(group: workflows.group.id, index: token.run)
-        if workflows.machine.needsFetch(id) { workflows.machine.fetch([id], completion: renew) } else { renew() }
+        guard workflows.machine.needsFetch(id), runs.obstacleToReading == nil else { return renew() }
+        workflows.machine.fetch([id], completion: renew)
     }
 
     private func storeHeartbeat(

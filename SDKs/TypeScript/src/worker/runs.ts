@@ -43,7 +43,7 @@ export class Runs {
   readonly plainFields: Buffer;
   readonly stickyFields: Buffer;
   private readonly replays = new Map<string, { current: Promise<Run>; next?: Promise<Run> }>();
-  private readonly shortcuts = new Map<string, { resolve: (result?: api.Payloads) => void; seen: number }>();
+  private readonly shortcuts = new Table<string, { runId: string; resolve: (result?: api.Payloads) => void; seen: number }>();
 
   constructor(readonly worker: RunsHost) {
     const { client, deploymentOptions, stickyQueue } = worker;
@@ -69,9 +69,10 @@ export class Runs {
   }
 
   takeStart(task: WorkflowTask, sent: number): Promise<api.Payloads | undefined> {
+    const { runId } = task.workflowExecution;
     return new Promise((resolve) => {
-      this.release(task.workflowExecution.runId);
-      this.shortcuts.set(task.workflowExecution.runId, { resolve, seen: sent });
+      this.release(runId);
+      this.shortcuts.set(runId, { runId, resolve, seen: sent });
       this.variables.enter(() => this.take(task, sent));
     });
   }
@@ -83,7 +84,7 @@ export class Runs {
 
   releaseQuiet(now: number): void {
     this.large.expire(now);
-    for (const [runId, { seen }] of this.shortcuts) if (now - seen > SHORTCUT_MILLISECONDS) this.release(runId);
+    for (const { runId, seen } of this.shortcuts.values()) if (now - seen > SHORTCUT_MILLISECONDS) this.release(runId);
   }
 
   /** `sent` is no later than the beginning of the task's lease. */

@@ -92,7 +92,13 @@ export class Speculation {
     else this.point.miss();
     run.isLong = response.suggestContinueAsNew;
     run.room.byteCount = entry.byteCount = response.historySizeBytes;
-    for (const write of this.lines) write();
+    for (const write of this.lines) {
+      try {
+        write();
+      } catch (error) {
+        console.error(`the logger has failed for the run ${JSON.stringify(run.workflowId)}:`, error);
+      }
+    }
     if (this.disturbance) this.onDisturbed?.(this.disturbance);
     else run.onDisturbed = this.onDisturbed;
     this.decisions.accept(response.activityTasks, sent);

@@ -1,6 +1,7 @@
 // The program of test_finish_cases.py, and the twin of python_finishes.py.
 
 const { appendFileSync, existsSync } = require("node:fs");
+const { setTimeout: sleep } = require("node:timers/promises");
 const { App } = require("raftoral");
 const { sealing } = require("./sealing");
 
@@ -53,6 +54,20 @@ app.function("script", async (ctx, words) => {
       for (let count = 0; count < 101; count++) ctx.logger.info(`${ctx.id} chatters.`);
     },
     trap,
+    // Only in TypeScript.
+    advice: () => seen.push(ctx.shouldContinueAsNew),
+    async io() {
+      await sleep(1);
+      console.log(`${ctx.id} has slept.`);
+    },
+    async closure() {
+      const read = async (attempt) => {
+        act(attempt);
+        while (existsSync(`hold-${attempt.number}`)) await sleep(20);
+        return seen.length;
+      };
+      seen.push(await ctx.step("closure", read, { backoff: 10 }));
+    },
   };
   for (const word of words.split(" ").filter(Boolean)) await (meanings[word] ?? step)(word);
   return seen.join(" ");

@@ -1,0 +1,49 @@
+// The parts of a speculation that need no server. test_finish_typescript.py runs this file.
+
+const assert = require("node:assert/strict");
+const { test } = require("node:test");
+const { hold, holdLines } = require("../../SDKs/TypeScript/dist/wire/held");
+const { FORMAT_2 } = require("../../SDKs/TypeScript/dist/wire/rules");
+const { Point, Points } = require("../../SDKs/TypeScript/dist/worker/points");
+
+function heldBy(work) {
+  const lines = [];
+  holdLines(lines);
+  work();
+  holdLines(undefined);
+  return lines;
+}
+
+test("a warning that comes only once is not used up by a discarded run", () => {
+  const warnings = [];
+  const lose = () => FORMAT_2.pack([new (class Order {})()], "a value", { warn: (text) => warnings.push(text) });
+  heldBy(lose);
+  assert.equal(warnings.length, 0);
+  for (const write of [...heldBy(lose), ...heldBy(lose)]) write();
+  assert.equal(warnings.length, 1);
+});
+
+test("held lines end one beyond their limit", () => {
+  assert.equal(heldBy(() => Array.from({ length: 500 }, () => hold(assert.fail))).length, 101);
+});
+
+test("each miss doubles the tasks that a point needs, up to a limit", () => {
+  const point = new Point();
+  for (const expected of [1, 8, 16, 32, 64, 128, 256, 256]) {
+    let count = 0;
+    for (; !point.isOpen() && count < 1_000; count++) point.pass();
+    assert.equal(count, expected);
+    point.miss();
+  }
+});
+
+test("a worker forgets old points and runs", () => {
+  const points = new Points();
+  const after = (name) => points.after({ run: { name: "orders" }, attributes: { activityType: { name } } });
+  for (let number = 0; number <= 10_000; number++) {
+    after(`pay-${number}`).pass();
+    points.surprise(`run-${number}`, 100);
+  }
+  assert.ok(after("pay-10000").isOpen() && !after("pay-0").isOpen());
+  assert.ok(points.isCalm("run-0", 100) && !points.isCalm("run-1", 199) && points.isCalm("run-1", 200));
+});

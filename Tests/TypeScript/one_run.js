@@ -85,7 +85,7 @@ class OneRun {
     const client = { limits: LIMITS, settings: {}, encode: same, seal: same, channel, ask: async () => {} };
     const steps = { reservedCount: 0, reserve: () => false, withdraw() {} };
     const report = (_, stall) => setImmediate(this.endTask, { stall });
-    this.runs = new Runs({ app, client, steps, report, logger, options: {}, checked: (packed) => packed });
+    this.runs = new Runs({ app, client, steps, report, logger, options: {}, stickyQueue: {}, checked: (packed) => packed });
   }
 
   /** One workflow task. Returns its `stall`, or the `answer` to the query "seen". */

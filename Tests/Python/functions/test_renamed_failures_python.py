@@ -74,6 +74,7 @@ def test_only_a_strict_run_needs_a_class_that_nothing_catches(outcome):
         *(("except KeyError", f"except {name}") for name in ("Refused", "Alias", "KINDS", "renamed_shop.Alias")),
         *(("contextlib.nullcontext()", block) for block in ("forgiving()", "contextlib.suppress(Refused)")),
         *(("error.message", read) for read in ("judge.is_final(error)", "getattr(error, 'code', 0)", "hasattr(error, 'retry')")),
+        ("    with contextlib.nullcontext()", "    from renamed_shop import Refused as No\n    with contextlib.suppress(No)"),
     ],
 )
 def test_code_that_could_take_another_branch_stalls(outcome, old, new):

@@ -8,6 +8,7 @@ import contextlib
 import dis
 import functools
 import gc
+import itertools
 import sys
 from collections.abc import Iterator
 from types import CellType, CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
@@ -41,7 +42,10 @@ def _codes(code: CodeType) -> Iterator[CodeType]:
 def _unraised_names(code: CodeType) -> Iterator[str]:
     located = [(one, one.positions or dis.Positions()) for one in dis.get_instructions(code)]
     raised = {(at.lineno, at.col_offset + len("raise ")) for one, at in located if one.opname == "RAISE_VARARGS" and at.col_offset}
-    for one, at in located:
+    for (one, at), (following, _) in itertools.pairwise(located):
+        # A local import with `as` hides the class under another name.
+        if one.opname == "IMPORT_FROM" and following.argval != one.argval:
+            yield one.argval
         if "LOAD_" in one.opname and one.opname != "LOAD_CONST" and (at.lineno, at.col_offset) not in raised:
             yield from one.argval if isinstance(one.argval, tuple) else [one.argval]
 

@@ -183,15 +183,17 @@ export class Turn {
     return true;
   }
 
+  private rate(point: Point): void {
+    if (this.entry.run.hasAskedIfReplaying) point.bar();
+    else if (this.isQuick && this.decisions.canJoinResult()) point.pass();
+    else point.miss();
+  }
+
   private accept(answer: api.RespondWorkflowTaskCompletedResponse, sent: number): void {
-    const { decisions, point } = this;
-    const { run } = this.entry;
-    this.runs.large.kept.delete(run.workflowId);
-    if (run.hasAskedIfReplaying) point?.bar();
-    else if (this.isQuick && decisions.canJoinResult()) point?.pass();
-    else point?.miss();
+    this.runs.large.kept.delete(this.entry.run.workflowId);
+    if (this.point) this.rate(this.point);
     if (answer.workflowTask.taskToken.length) this.next ??= { task: answer.workflowTask, sent };
-    decisions.accept(answer.activityTasks, sent, answer.resetHistoryEventId || undefined);
+    this.decisions.accept(answer.activityTasks, sent, answer.resetHistoryEventId || undefined);
   }
 
   private refused(error: CallError): void {

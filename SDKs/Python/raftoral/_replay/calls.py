@@ -68,7 +68,8 @@ class Calls:
     ) -> Any:
         run = self._run
         run.check_access()
-        await await_cancellation(run)
+        if run.rules.is_strict:
+            await await_cancellation(run)
         name, hint = self._name or step_name(run, body), run.convert(run.rules.result_hint, body, args, kwargs)
         saga = self._saga.admit(name) if self._saga else None
         operation_id, has_key = step_id(run, name, self._name is not None)

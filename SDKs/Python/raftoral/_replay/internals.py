@@ -159,7 +159,9 @@ def generator_of_block(frame: FrameType) -> FrameType | None:
 
 def host_of_group(caller: FrameType) -> object:
     """For a caller of `add_done_callback` that is a task group of asyncio or anyio: the task that has opened it."""
-    group = caller.f_locals.get("self") if caller.f_code.co_qualname.startswith("TaskGroup.") else None
+    if not caller.f_code.co_qualname.startswith("TaskGroup."):
+        return None
+    group = caller.f_locals.get("self")
     return getattr(group, "_parent_task", None) or getattr(getattr(group, "cancel_scope", None), "_host_task", None)
 
 

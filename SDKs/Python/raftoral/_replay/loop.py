@@ -293,7 +293,8 @@ class RunLoop(_FixedLoop):
         task = Task(coroutine, self, name=name, context=context)
         self.tasks[task] = None
         self.task_counts[task.code] = self.task_counts.get(task.code, 0) + 1
-        task.add_done_callback(self.forget)
+        # This callback is neither a waiter nor a group.
+        asyncio.Task.add_done_callback(task, self.forget)
         return task
 
     def forget(self, task: Task) -> None:
@@ -310,7 +311,8 @@ class RunLoop(_FixedLoop):
 
     def call_soon(self, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None) -> Handle:
         handle = Handle(callback, args, context)
-        self.check_waker()
+        if self.feeder != threading.get_ident():
+            self.check_waker()
         if internals.repeats_cancellation(callback):
             self.use_cancel_scopes().repeat(callback, handle)
         else:

@@ -100,8 +100,9 @@ class Activity(Operation):
 class Step(Activity):
     """Its input is a random ticket, by which a worker knows that its closure is of the same history as the task."""
 
-    __slots__ = "call", "variables"
+    __slots__ = "call", "needs_thread", "variables"
     call: Call
+    needs_thread: bool
     # The context variables of the code that has called it.
     variables: contextvars.Context
     hint: Any = Any
@@ -116,14 +117,14 @@ class Step(Activity):
 
     def take_call(self, call: Call) -> None:
         """The digest is taken at once, because the arguments may change later."""
-        self.call = call
+        self.set_call(call)
         if self.run.rules.is_strict:
             self.digest = digest_of(self.run.original_id + self.name, *call)
 
-    def needs_thread(self) -> bool:
-        body = self.call[0]
+    def set_call(self, call: Call) -> None:
+        self.call, body = call, call[0]
         is_async_def = type(body) is FunctionType and body.__code__.co_flags & inspect.CO_COROUTINE
-        return not (is_async_def or inspect.iscoroutinefunction(body))
+        self.needs_thread = not (is_async_def or inspect.iscoroutinefunction(body))
 
     def context_over(self, base: contextvars.Context) -> contextvars.Context:
         return of_attempt(self.run.rules, base, self.variables)

@@ -11,16 +11,14 @@ from contextvars import Context
 from .._wire.rules import Rules
 from .loop import scopes
 
-_ARITHMETIC_TYPES = {("decimal", "Context"), ("gmpy2", "context")}
-
-
-def _is_arithmetic(value: object) -> bool:
-    return (type(value).__module__, type(value).__name__) in _ARITHMETIC_TYPES
+# The name of the class in each module.
+_ARITHMETIC_TYPES = {"decimal": "Context", "gmpy2": "context"}
 
 
 def _overlay(target: Context, source: Context, has_arithmetic: bool) -> Context:
     for variable, value in source.items():
-        if _is_arithmetic(value):
+        kind = type(value)
+        if kind.__module__ in _ARITHMETIC_TYPES and _ARITHMETIC_TYPES[kind.__module__] == kind.__name__:
             if has_arithmetic:
                 target.run(variable.set, value.copy())
         elif variable is not scopes:

@@ -148,5 +148,5 @@ class StrictWorker(Worker):
     async def replace(self, attempt: Attempt, call_next: Callable[[], Awaitable[Any]]) -> Any:
         step = attempt._execution.step
         body, args, kwargs = step.call
-        step.call = self.bodies.get(step.name) or self.bodies.get(getattr(body, "__name__", ""), body), args, kwargs
+        step.set_call((self.bodies.get(step.name) or self.bodies.get(getattr(body, "__name__", ""), body), args, kwargs))
         return await call_next()

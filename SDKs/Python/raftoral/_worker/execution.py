@@ -160,7 +160,7 @@ class Execution:
 
     def call_body(self) -> Awaitable[Any]:
         body, args, kwargs = self.step.call
-        if self.step.needs_thread():
+        if self.step.needs_thread:
             return self.call_in_thread(functools.partial(body, *args, **kwargs))
         self.began = self.began or self.loop.time()
         running: Awaitable[Any] = body(*args, **kwargs)
@@ -238,7 +238,7 @@ class Execution:
             return
         self.abortion = reason
         if self.runner and self.is_in_body:
-            self.knows_abortion |= not self.step.needs_thread()
+            self.knows_abortion |= not self.step.needs_thread
             self.runner.cancel()
         elif not self.runner and not self.is_reported:
             # Its slot or its history may come only after the worker has gone.

@@ -102,7 +102,7 @@ class Steps:
     def reserve(self, step: Step) -> bool:
         """Decides whether the step is to come back with the answer to its workflow task."""
         room = self.eager_slot_count()
-        if needs_thread := step.needs_thread():
+        if step.needs_thread:
             self.note_thread(step)
             room = min(room, self.free_thread_count() - sum(polls.open_count for polls in self.threaded_polls()))
         # An attempt is used up if that answer is lost. The server takes it back only from a poll.
@@ -110,7 +110,7 @@ class Steps:
         step.is_eager = room > 0 and not (needs_poll or self.worker.is_stopping or self.keeper.is_starved)
         if step.is_eager:
             self.reserved.add(id(step))
-            if needs_thread:
+            if step.needs_thread:
                 self.reserved_threads.add(id(step))
         return step.is_eager
 
@@ -157,7 +157,7 @@ class Steps:
         """Returns False if it has no room."""
         if len(self.running) >= self.slot_count:
             return False
-        if execution.step.needs_thread():
+        if execution.step.needs_thread:
             self.note_thread(execution.step)
             if len(self.in_threads) >= self.thread_count:
                 return False

@@ -58,9 +58,7 @@ class Forecast:
         run.is_assuming = False
         run.is_long = response.suggest_continue_as_new
         if self.has_woken_code:
-            run.event = pb.HistoryEvent()
-            time = run.event.event_time
-            time.seconds, time.nanos = divmod(response.event_milliseconds * 1_000_000, 1_000_000_000)
+            run.event = response.event_milliseconds
             if run.has_read_clock:
                 run.clock()
 

@@ -43,8 +43,8 @@ class ContinueAsNew(BaseException):
 
 class Run(RunState):
     __slots__ = "attributes", "draws", "event", "generators", "patches", "queries", "sagas", "signals", "step_ids", "updates"
-    # The last one that has woken the code.
-    event: pb.HistoryEvent
+    # The last one that has woken the code. Of a forecast one, the server tells only the time in milliseconds.
+    event: pb.HistoryEvent | int
     latest_time = 0.0
     # The id by which its parent knows it, also after a reset.
     first_run_id = ""
@@ -178,7 +178,11 @@ class Run(RunState):
         return self.clock()
 
     def clock(self) -> float:
-        now = max(self.latest_time, float(self.event.event_time.seconds + self.event.event_time.nanos / 1e9))
+        if isinstance(self.event, int):
+            seconds, nanos = divmod(self.event * 1_000_000, 1_000_000_000)
+        else:
+            seconds, nanos = self.event.event_time.seconds, self.event.event_time.nanos
+        now = max(self.latest_time, seconds + nanos / 1e9)
         if self.is_assuming:
             self.has_read_clock = True
         elif not self.is_read_only:

@@ -102,6 +102,13 @@ class RunState(RunLoop):
     def has_recorded_work(self) -> bool:
         return bool(self.recorded) and any(one.is_work for one in self.recorded.values())
 
+    def has_parallel_work(self) -> bool:
+        count = 0
+        for operation in self.open.values():
+            if (count := count + operation.is_work) > 1:
+                return True
+        return False
+
     def next_id(self, name: str) -> str:
         """For operations other than steps. Their ids have no `#`, so they clash with none."""
         count = self.counts[name] = self.counts.get(name, 0) + 1

@@ -61,7 +61,8 @@ class Decisions:
             check_waits(run)
             if run.order:
                 run.order.check_unsent(run)
-            self.add_operations(run, completion)
+            if run.unsent or run.unwanted:
+                self.add_operations(run, completion)
             last = [seen_marker(run, len(run.unsent)), wait_marker(run)]
         for command in last:
             if command:
@@ -69,7 +70,7 @@ class Decisions:
 
     def add_operations(self, run: Run, completion: Completion) -> None:
         commands, steps, byte_count = completion.commands, self.worker.steps, 0
-        for operation in list(run.unwanted.values()):
+        for operation in list(run.unwanted.values()) if run.unwanted else ():
             if withdrawal := operation.withdrawal():
                 commands.append(withdrawal)
                 self.withdrawn.append(run.unwanted.pop(operation.id))
@@ -131,10 +132,12 @@ class Decisions:
 
     def note_sent(self, completion: Completion, byte_count: int) -> None:
         self.sent = self.worker.loop.time()
-        entry = self.entry
+        entry, runs = self.entry, self.runs
+        entry.forecast = None
         # A forecast keeps the commands in memory.
-        is_wanted = self.runs.makes_forecasts and not self.closing and byte_count <= JOINED_BYTE_COUNT_MAX
-        entry.forecast = forecast_after(entry.run, completion, self.started_id) if is_wanted and not entry.large_byte_count else None
+        is_light = byte_count <= JOINED_BYTE_COUNT_MAX and not entry.large_byte_count
+        if runs.makes_forecasts and not self.closing and is_light and runs.points.is_calm(self.run_id, entry.run):
+            entry.forecast = forecast_after(entry.run, completion, self.started_id)
 
     def accept(self, attempts: Sequence[pb.PollActivityTaskQueueResponse], started_id: int) -> None:
         if self.runs.large.kept:

@@ -62,5 +62,5 @@ class Points:
             self.missed_ids.popitem(last=False)
 
     def is_calm(self, run_id: str, run: Run) -> bool:
-        last_id = max(run.message_id, self.missed_ids.get(run_id, 0))
-        return not last_id or run.read_id >= last_id + max(last_id, CALM_EVENT_COUNT_MIN)
+        last_id = max(run.message_id, self.missed_ids[run_id]) if run_id in self.missed_ids else run.message_id
+        return not last_id or run.read_id - last_id >= CALM_EVENT_COUNT_MIN and run.read_id >= 2 * last_id

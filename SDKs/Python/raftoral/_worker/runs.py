@@ -64,6 +64,10 @@ class Runs:
     def free_count(self) -> int:
         return TASK_COUNT_MAX - len(self.tasks) - len(self.replays)
 
+    def entry_of(self, run_id: str) -> Entry | None:
+        current = self.tasks.get(run_id)
+        return current.entry if current else self.cache.entries.get(run_id)
+
     def new_run(self, execution: pb.WorkflowExecution) -> Run:
         run = Run(self.worker, execution.workflow_id)
         run.has_store = self.worker.client.settings.store is not None
@@ -228,8 +232,7 @@ class Runs:
             )
 
         workflow_id, run_id = task.workflow_execution.workflow_id, task.workflow_execution.run_id
-        current = self.tasks.get(run_id)
-        for entry in current.entry if current else self.cache.entries.get(run_id), self.cache.entries.get(f"copy {workflow_id}"):
+        for entry in self.entry_of(run_id), self.cache.entries.get(f"copy {workflow_id}"):
             if entry and (step := search(entry.run)):
                 return then(step)
         # After a repair the task names the former run, but its step is open in the current one.

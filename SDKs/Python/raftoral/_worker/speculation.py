@@ -20,13 +20,13 @@ class Speculation(Decisions):
         self.forecast, self.point = forecast, point
         self.lines = HeldLines()
 
-    def decide(self, result: bytes) -> bytes | None:
-        """Returns the encoded decisions, or None if they need a real workflow task."""
+    def decide(self, result: pb.Payloads, byte_count: int) -> bytes | None:
+        """Returns the encoded fields of the request that have the decisions, or None if these need a real workflow task."""
         run, completion, began = self.entry.run, Completion(), time.monotonic()
-        self.entry.byte_count += len(result)
+        self.entry.byte_count += byte_count
         try:
             with self.lines:
-                self.forecast.assume(run, pb.Payloads.FromString(result))
+                self.forecast.assume(run, result)
                 self.add_commands(run, completion)
         except KeyboardInterrupt:
             raise
@@ -40,7 +40,9 @@ class Speculation(Decisions):
         if self.point.is_barred or not self.can_travel(completion, len(data)):
             return None
         self.note_sent(completion, len(data))
-        return data + self.runs.version_fields
+        request = pb.FinishStepRequest()
+        request.decisions, request.last_event_id = data + self.runs.version_fields, self.forecast.last_id
+        return request.SerializeToString()
 
     def confirm(self, response: pb.FinishStepResponse) -> None:
         entry = self.entry

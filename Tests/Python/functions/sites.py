@@ -25,6 +25,8 @@ VARIANTS = os.environ.get("RAFTORAL_FUNCTIONS", "").split()
 IS_LONG = "long" in VARIANTS
 RUNTIMES = {runtimes.language_of(name): name for name in VARIANTS if runtimes.language_of(name)}
 needs_raftoral = pytest.mark.skipif("reference" in VARIANTS, reason="Temporal's server lacks this")
+# The values of a worker's option `step_calls`, for tests that draw one.
+STEP_CALLS = "", "", "task", "separate"
 PYTHON_PATH = f"PYTHONPATH={REPOSITORY / 'SDKs/Python'}:{REPOSITORY / 'Tests/Python'}"
 PYTHON = ["env", PYTHON_PATH, sys.executable, "-B"]
 # Hundreds of workers start, and each would compile the SDK again.

@@ -15,7 +15,7 @@ import pytest
 import raftoral
 
 from functions.generated_programs import Generator, Judge, signals
-from functions.sites import IS_LONG, Site, needs_raftoral
+from functions.sites import IS_LONG, STEP_CALLS, Site, needs_raftoral
 from sharding.groups import Groups
 from support.nodes import PATIENCE, wait_for
 
@@ -73,7 +73,7 @@ def test_generated_functions_end_rightly_under_faults(processes, language):
                 groups.restart(victim)
             else:
                 victim.end()
-                workers.append(site.worker(cache=drawn.choice([1000, 1000, 10])))
+                workers.append(site.worker(cache=drawn.choice([1000, 1000, 10]), step_calls=drawn.choice(STEP_CALLS)))
 
         results = asyncio.run(run_all(site, programs, harm))
         running = ["workflow", "list", "-n", "shop", "--query", "ExecutionStatus = 'Running'"]

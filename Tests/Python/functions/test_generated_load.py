@@ -12,7 +12,7 @@ import time
 
 import raftoral
 
-from functions.sites import IS_LONG, Site, interpreter, needs_raftoral, result
+from functions.sites import IS_LONG, STEP_CALLS, Site, interpreter, needs_raftoral, result
 from functions.slow_uplink import SlowUplink
 from support.nodes import PATIENCE
 
@@ -52,7 +52,8 @@ def play(site, seed, packages=None):
 
     def serve():
         pool = {"slots": chance.choice([1, 2, 5, 1000]), "threads": chance.choice([1, 2, 4, 100])}
-        worker = site.worker(packages=packages, address=link.address, queues=queues, cache=chance.choice([0, 1000, 1000]), **pool)
+        drawn = {"cache": chance.choice([0, 1000, 1000]), "step_calls": chance.choice(STEP_CALLS)}
+        worker = site.worker(packages=packages, address=link.address, queues=queues, **drawn, **pool)
         pools[worker.process.pid] = pool
         return worker
 

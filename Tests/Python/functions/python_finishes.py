@@ -83,6 +83,8 @@ async def script(ctx, words):
             # Only in Python.
             case "time":
                 seen.append(str(round(loop.time() * 1000)))
+            case "advice":
+                seen.append(str(ctx.should_continue_as_new))
             case "mutate":
                 ctx.logger.info("%s has %s.", ctx.id, seen)
                 seen.append("more")

@@ -203,6 +203,21 @@ def test_a_result_is_stored_while_the_code_after_it_blocks(site):
 
 
 @only_python
+def test_the_advice_and_the_size_of_the_history_come_from_the_response(site):
+    def answer(**fields):
+        return lambda call: call.begin().result() + pb.FinishStepResponse(**fields).SerializeToString()
+
+    site.worker()
+    with Window(site, "a advice once advice", answer(suggest_continue_as_new=True)) as run:
+        pass
+    assert result(run) == "a False once True"
+    # The assumed task finds no room for `d`, and leaves it to a real one.
+    await_counts(site, "b c d", 3, 3, 0, 1, 0)
+    site.window.append(answer(history_size_bytes=1 << 40))
+    assert counted(site, "b c d")[1][1] <= 1
+
+
+@only_python
 def test_the_loop_has_the_time_of_the_stored_event_and_a_held_line_its_own_arguments(site):
     def stored_time(run):
         [event] = [one for one in history(site, run) if one.HasField("activity_task_completed_event_attributes")]

@@ -43,7 +43,7 @@ final class ValidatorTests: XCTestCase {
 
     func test_twoUpdatesCannotBothPassOnTheSameState_andAnswersOutlastTheirValidator() throws {
         for level: UInt32 in [9, 10] {
-            let (cluster, run) = try TestCluster.running(account(), level: level)
+            let (cluster, run) = try TestCluster.upgraded(account(), from: level)
             withdraw(7, 6, in: cluster)
             for overdraft in [-100, 100] {
                 try cluster.deploy(.of(isStrict: true, account(overdraft: overdraft).code), for: run)
@@ -53,6 +53,12 @@ final class ValidatorTests: XCTestCase {
             withdraw(1, in: cluster)
             XCTAssertEqual(try cluster.outcome(run), "completed 2")
         }
+    }
+
+    func test_belowLevel10AValidatorWaits() throws {
+        let (cluster, run) = try TestCluster.running(account(), level: 9, until: .seconds(5))
+        XCTAssertEqual(cluster.events(of: run), [.workflowExecutionStarted])
+        XCTAssertEqual(cluster[1].troubles[0]?.message.hasSuffix("needs protocol level 10: upgrade all nodes"), true)
     }
 
     func test_anUpdateWakesAParkedRun_andOutlastsItsOwner() throws {

@@ -305,7 +305,6 @@ extension WorkflowRun {
 
     package func waits(forUpdate name: String) -> Bool { inbox.firstWait(for: .update, name) != nil }
 
-    /// Always false in a run that began below protocol level 10, whose waits have no marks.
     package func hasValidator(forUpdate name: String) -> Bool {
         inbox.positions(waitingFor: .update, name).contains {
             record(at: $0)?.call.traits.contains(.hasValidator) == true

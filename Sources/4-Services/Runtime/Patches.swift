@@ -55,14 +55,8 @@ extension HistoryEvent {
 }
 
 /// What one execution knows of patches.
-///
-/// A replay that finds no marker takes the old code. So nothing behind a marker is executed or proposed before the marker is recorded.
 struct Patches {
     fileprivate var answers: [UTF8Key: Bool] = [:]
-    /// Commands that wait for a marker, in order.
-    var held: Deque<(command: Command, position: UInt32, isMarker: Bool)> = []
-    /// Steps whose bodies wait for it.
-    fileprivate var heldSteps: [WaitID] = []
 }
 
 extension RunExecution {
@@ -71,39 +65,15 @@ extension RunExecution {
         if let answer = patches.answers[name] { return answer }
         let isRecorded = calls.claimRecorded(patch)
         // In the last case the old code may have begun a step here, which has to run again with its key.
-        let isOld = !isRecorded && (isCheck || calls.isReplaying || mayHaveReceived(deliveredIndex))
+        let isOld = !isRecorded && mayHavePassedHere
         patches.answers[name] = !isOld
         if isRecorded || isOld { return isRecorded }
-        let claim = calls.claimNew(patch)
+        let claim = calls.claimNew(marker: patch.key)
         try requireRoom(for: claim, .sideEffect)
         let marker = Command.Checkpoint(
             run: id, epoch: epoch, position: claim.position, kind: .sideEffect, key: claim.key, value: .null,
             call: claim.marks)
-        patches.held.append((.checkpoint(marker), claim.position, isMarker: true))
-        proposeHeld()
+        propose(marker: .checkpoint(marker), of: claim)
         return true
-    }
-
-    func waitForMarkers(outlastsTask: Bool) async throws {
-        while unrecordedMarker != nil {
-            let wait = makeDelayID()
-            patches.heldSteps.append(wait)
-            try await waitForChange(as: wait, outlastsTask: outlastsTask)
-        }
-    }
-
-    func didRecordMarker() {
-        unrecordedMarker = nil
-        proposeHeld()
-        guard unrecordedMarker == nil else { return }
-        for wait in patches.heldSteps { wake(wait) }
-        patches.heldSteps = []
-    }
-
-    private func proposeHeld() {
-        while isRunning, unrecordedMarker == nil, let next = patches.held.popFirst() {
-            if next.isMarker { unrecordedMarker = next.position }
-            propose(encoded: next.command, at: next.position)
-        }
     }
 }

@@ -12,9 +12,9 @@ extension RunExecution {
     /// Proposes until something is recorded at `position`, by this command or another, or the run is lost.
     func propose(_ plain: Command, at position: UInt32) {
         if calls.gate?.keeps(plain, at: position) == true { return }
-        if codec == nil, unrecordedMarker == nil { return propose(encoded: plain, at: position) }
+        if codec == nil, markers.areRecorded { return propose(encoded: plain, at: position) }
         guard let command = encoded(plain) else { return }
-        guard unrecordedMarker == nil else { return patches.held.append((command, position, isMarker: false)) }
+        guard markers.areRecorded else { return markers.hold(command, at: position) }
         propose(encoded: command, at: position)
     }
 
@@ -128,6 +128,8 @@ extension Command {
         case .delegation(let step) where step.onMaxAttempts == pause && step.attemptCountMax > 0:
             "step \"\(step.key)\" chooses to pause"
         case .delegation(let child) where child.options != nil: "child \"\(child.key)\" has options"
+        case .signalWait(let wait) where wait.call?.traits.contains(.hasValidator) == true:
+            "update \"\(wait.key)\" has a validator"
         default: nil
         }
     }

@@ -106,8 +106,7 @@ final class RunExecution {
     /// An earlier execution may have had other code, and have received the records up to this entry. Nil: there was none.
     let executedIndex: LogIndex?
     var patches = Patches()
-    /// The position of the patch marker that is being proposed.
-    var unrecordedMarker: UInt32?
+    var markers = Markers()
     let codec: (any PayloadCodec)?
 
     private static let firstDelayID: UInt64 = 1 << 32
@@ -282,7 +281,7 @@ final class RunExecution {
     /// A record has appeared: its waiter, if there is one, gets it when its turn comes.
     func recordEvent(at position: UInt32) {
         if !withdrawalWaits.isEmpty { wakeWithdrawals() }
-        if position == unrecordedMarker { return didRecordMarker() }
+        if !markers.areRecorded { followMarkers(at: position) }
         switch waits[WaitID(position)] {
         case .change: return wake(WaitID(position))
         case .record: break

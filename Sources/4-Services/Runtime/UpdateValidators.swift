@@ -5,7 +5,8 @@ import RaftoralModel
 /// The validators of the open waits of one execution.
 ///
 /// An update is validated twice. The first time keeps it out of the history, which is only possible while the code waits for it.
-/// The second time comes directly before its handler, because the state may have changed in between. That rejection is recorded.
+/// The second time comes directly before its handler, because the state may have changed in between. That verdict is one of the
+/// `Markers`: the code continues at once, but nothing acts before the verdict is recorded, and replays follow it.
 struct UpdateValidators {
     /// Returns why it rejects the input, or nil.
     typealias Check = (Payload) -> (any Error)?
@@ -39,7 +40,7 @@ extension RunExecution {
 
     /// Proposes a verdict on each admitted update. Precondition: the code is at rest.
     func validateUpdates() {
-        while isRunning, !run.isPaused, let update = validators.unchecked.popFirst() {
+        while isRunning, !run.isPaused, markers.areRecorded, let update = validators.unchecked.popFirst() {
             let refusal = rejection(of: update).map { outcome(of: .failure($0)) }
             let verdict = Command.UpdateVerdict(
                 run: id, epoch: epoch, admittedIndex: update.index, failure: refusal?.failure ?? "",
@@ -58,6 +59,59 @@ extension RunExecution {
     }
 }
 
+// The second validation.
+extension RunExecution {
+    /// Decides on the update that the task has just received. Returns its rejection, or nil if its handler runs.
+    fileprivate func decide(on asked: HistoryEvent, _ input: Payload, by check: UpdateValidators.Check?) throws
+        -> StepOutcome?
+    {
+        if calls.claimRecorded(marker: asked.acceptanceKey) { return nil }
+        // The caller has heard the recorded answer, so it counts whatever has become of the validator.
+        if let answer = run.answer(toUpdateAt: asked.position) {
+            return answer.key.isExactly(asked.rejectionKey) ? StepOutcome(failure: answer.failure, attempt: 1) : nil
+        }
+        if !needsVerdict(asked) {
+            // Code without a validator leaves no marker, and its handler may have acted.
+            if check == nil || mayHavePassedHere || run.isRepaired && asked.index < id.index { return nil }
+        }
+        if let error = check?(input) { return outcome(of: .failure(error)) }
+        let claim = calls.claimNew(marker: asked.acceptanceKey)
+        try requireRoom(for: claim, .sideEffect)
+        propose(verdict: StepOutcome(value: .null, attempt: 1), .sideEffect, of: claim)
+        return nil
+    }
+
+    /// Whether the wait was recorded with a validator. Then even code without one records its acceptance, so a missing marker
+    /// proves that the handler has not acted.
+    private func needsVerdict(_ asked: HistoryEvent) -> Bool {
+        // An earlier wait, which was cancelled, may have received the update.
+        let ownWait = branches.caller.anchor.position.flatMap { run.record(at: $0) }
+        return asked.call.traits.contains(.hasValidator) || ownWait?.call.traits.contains(.hasValidator) == true
+    }
+
+    /// Returns when the rejection is recorded. It is a marker, too: another update may pass only because this one has not.
+    fileprivate func reject(_ asked: HistoryEvent, with outcome: StepOutcome) async throws {
+        let branch = branches.caller
+        let claim = try begin(Call(.answer, asked.rejectionKey), in: branch)
+        defer { endCall(at: claim.position, in: branch) }
+        propose(verdict: outcome, .answer, of: claim)
+        _ = try await record(at: claim.position, outlastsTask: true)
+    }
+
+    private func propose(verdict: StepOutcome, _ kind: CheckpointKind, of claim: Claim) {
+        guard !isCheck, run.record(at: claim.position)?.key.isExactly(claim.key) != true else { return }
+        let marker = Command.Checkpoint(
+            run: id, epoch: epoch, position: claim.position, kind: kind, key: claim.key, value: verdict.value,
+            failure: verdict.failure, attempt: verdict.attempt, call: claim.marks)
+        if let command = encoded(.checkpoint(marker)) { propose(marker: command, of: claim) }
+    }
+}
+
+extension HistoryEvent {
+    fileprivate var acceptanceKey: String { "raftoral/accepted/\(position)" }
+    fileprivate var rejectionKey: String { Self.answerKey("rejected/\(key)", at: position) }
+}
+
 extension WorkflowContext {
     /// Returns the first update that is not rejected, or a record without a value when the time is over.
     func validUpdate(_ name: String, durationMilliseconds: UInt64, _ check: UpdateValidators.Check?) async throws
@@ -66,19 +120,10 @@ extension WorkflowContext {
         var remaining = durationMilliseconds
         while true {
             let asked = try await message(.update, name, durationMilliseconds: remaining, validator: check)
-            guard let input = asked.value else { return asked }
-            let key = HistoryEvent.answerKey("rejected/\(name)", at: asked.position)
-            let outcome: StepOutcome
-            // The caller has heard the recorded answer, so it counts whatever has become of the validator.
-            if let answer = execution.value.run.answer(toUpdateAt: asked.position) {
-                guard answer.key.isExactly(key) else { return asked }
-                outcome = StepOutcome(failure: answer.failure, attempt: 1)
-            } else {
-                guard let error = check?(input) else { return asked }
-                outcome = execution.value.outcome(of: .failure(error))
-            }
+            guard let input = asked.value, let rejection = try execution.value.decide(on: asked, input, by: check)
+            else { return asked }
             remaining = rest(of: remaining, after: asked)
-            _ = try await record(of: Call(.answer, key)) { _, _ in outcome }
+            try await execution.value.reject(asked, with: rejection)
         }
     }
 }

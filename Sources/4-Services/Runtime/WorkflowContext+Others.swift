@@ -51,11 +51,14 @@ extension WorkflowContext {
     ) async throws -> HistoryEvent {
         var call = Call(kind, name)
         if validator != nil { call.traits = .hasValidator }
+        // A run without marks records this trait, too.
+        let traitsAlone = validator == nil ? nil : CallMarks(traitBits: call.traits.rawValue)
         return try await awaited(call, validator: validator) { run, epoch, claim in
             .signalWait(
                 .init(
                     run: run, epoch: epoch, position: claim.position, key: name,
-                    durationMilliseconds: durationMilliseconds, isUpdate: kind == .update, call: claim.marks))
+                    durationMilliseconds: durationMilliseconds, isUpdate: kind == .update,
+                    call: claim.marks ?? traitsAlone))
         }
     }
 

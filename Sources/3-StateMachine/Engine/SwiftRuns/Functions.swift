@@ -59,11 +59,15 @@ struct SwiftCommands {
         case .signalWait(let wait):
             let (run, function) = try owned(wait.run, wait.epoch)
             let duration = Temporal.Duration(milliseconds: Int64(clamping: wait.durationMilliseconds)).milliseconds
-            let record = HistoryEvent(
+            var record = HistoryEvent(
                 position: wait.position, kind: wait.isUpdate ? .update : .signal, key: wait.key, value: nil,
                 failure: "", attempt: 1,
                 epoch: wait.epoch, index: change.index, timeMilliseconds: change.now,
                 fireAtMilliseconds: duration == 0 ? 0 : change.now + duration, isPending: true)
+            // Also in a run without marks, a replay has to know whether a handler could begin without a verdict.
+            if engine.rules.namesCalls, wait.isUpdate, wait.call?.traits.contains(.hasValidator) == true {
+                record.call.traits = .hasValidator
+            }
             let known = try self.record(function.marking(record, wait.call), in: run, function, &change)
             return known == nil ? .recorded : .alreadyRecorded
         case .delegation(let delegation):

@@ -196,7 +196,7 @@ final class RecordedCalls {
             ?? first(of: namesakes) { $0.call.lastsAsLong(as: call) && !$0.isPending && hasUnclaimed(.barrier) }
     }
 
-    /// The marker of a patch belongs to no task.
+    /// The marker of a patch or of an accepted update belongs to no task.
     func claimMarker(_ key: String) -> Bool {
         guard let marker = byLabel[Call(.sideEffect, key).label]?.first.flatMap({ all[$0] }) else { return false }
         remove(marker)

@@ -38,6 +38,8 @@ final class ReplayGate {
     deinit { timer?.cancel() }
 
     var isWaiting: Bool { timer != nil }
+    /// The code may still stall, and no new call is at work.
+    var holdsAllCalls: Bool { !calls.isEmpty && admitted.isEmpty }
 
     // MARK: - New calls
 
@@ -68,6 +70,7 @@ final class ReplayGate {
     }
 
     private func release(_ positions: [UInt32]) {
+        execution.releaseMarkers()
         for position in positions.ordered() {
             if let command = held.removeValue(forKey: position)?.command {
                 execution.propose(command, at: position)

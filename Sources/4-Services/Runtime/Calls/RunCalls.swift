@@ -104,7 +104,7 @@ final class RunCalls {
         return mismatch(at: position, deed)
     }
 
-    // MARK: - Patches
+    // MARK: - Markers
 
     /// False: the history has no marker of the patch, or none at this place.
     func claimRecorded(_ patch: Patch) -> Bool {
@@ -118,14 +118,22 @@ final class RunCalls {
         return true
     }
 
-    /// Precondition: the code is not replaying.
-    func claimNew(_ patch: Patch) -> Claim {
+    /// False: the history has no such marker, or none at this place.
+    func claimRecorded(marker key: String) -> Bool {
+        guard !run.namesCalls else { return gate?.calls.claimMarker(key) == true }
+        skipDeprecatedPatches()
+        guard run.record(at: nextPosition)?.key.isExactly(key) == true else { return false }
+        nextPosition += 1
+        return true
+    }
+
+    func claimNew(marker key: String) -> Claim {
         skipRecordedPositions()
         let position = run.namesCalls ? freePosition : nextPosition
         freePosition = position + 1
         nextPosition = max(nextPosition, position + 1)
         return Claim(
-            position: position, key: patch.key, marks: run.namesCalls ? CallMarks(traitBits: traits.rawValue) : nil)
+            position: position, key: key, marks: run.namesCalls ? CallMarks(traitBits: traits.rawValue) : nil)
     }
 
     // MARK: - Runs without marks

@@ -39,6 +39,9 @@ extension RunExecution {
     /// Whether an earlier execution may have received the record of this entry, and have acted on it.
     func mayHaveReceived(_ index: LogIndex) -> Bool { executedIndex.map { index <= $0 } ?? false }
 
+    /// Whether an earlier execution may have come further than this one is now.
+    var mayHavePassedHere: Bool { isCheck || calls.isReplaying || mayHaveReceived(deliveredIndex) }
+
     /// In a run without marks, a step whose task was cancelled has left a gap. It waits until the replay has shown that.
     func waitInGap(at position: UInt32) async throws {
         guard position < calls.replayEnd, run.pauses[position] == nil else { return }

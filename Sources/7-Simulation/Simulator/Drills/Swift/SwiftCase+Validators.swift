@@ -1,6 +1,8 @@
 import RaftoralBase
+import RaftoralEngine
 import RaftoralMessages
 import RaftoralRuntime
+import RaftoralTemporalMessages
 
 extension SwiftCase {
     static let ofValidators: [SwiftCase] = [
@@ -24,6 +26,25 @@ extension SwiftCase {
             try await run.expectRejection(of: 3)
             try run.check("the repeated answer", await run.update(5).result, is: json(10))
             try run.check("the last answer", await run.update(6).result, is: json(12))
+        },
+        code("stricterValidator", .strict, effects: "debit1") { context, run in
+            try await context.answer(double) {
+                _ = try await context.step("debit", run.body("debit"))
+                try await run.awaitRestart(context)
+                return 2 * $0
+            } validator: { _ in
+                if run.hasNewCode { throw Declined() }
+            }
+        } calls: { run in
+            try await run.awaitPending("double")
+            let input = Temporal.Input(name: "double", args: json(5).list)
+            try await run.client.send(
+                Temporal.UpdateWorkflowExecutionRequest(
+                    namespace: run.namespace, workflowExecution: .init(workflowID: run.id),
+                    waitPolicy: .init(lifecycleStage: .accepted),
+                    request: .init(meta: .init(updateID: "5"), input: input.encoded())))
+        } afterRestart: { run in
+            try run.check("the answer", await run.update(5).result, is: json(10))
         },
         code("earlyUpdate") { context, run in
             try await context.sleep(for: .milliseconds(500))

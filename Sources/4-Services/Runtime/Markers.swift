@@ -1,0 +1,68 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralModel
+
+/// Decisions that the code takes without a suspension: a patch, or the verdict of a validator.
+///
+/// A replay that finds no marker may decide otherwise. So nothing behind a marker is executed or proposed before the marker is recorded.
+struct Markers {
+    /// The markers that are not recorded, and the commands that wait for them, in order. The first one is a marker.
+    fileprivate var queue: Deque<(command: Command, position: UInt32, markerKey: String?)> = []
+    /// Steps whose bodies wait for them.
+    fileprivate var heldSteps: [WaitID] = []
+    fileprivate var isProposing = false
+    /// The replay may still stall, and then its decisions must not count.
+    fileprivate var awaitsGate = false
+
+    var areRecorded: Bool { queue.isEmpty }
+
+    mutating func hold(_ encoded: Command, at position: UInt32) { queue.append((encoded, position, nil)) }
+}
+
+extension RunExecution {
+    func propose(marker encoded: Command, of claim: Claim) {
+        if calls.gate?.holdsAllCalls == true { markers.awaitsGate = true }
+        markers.queue.append((encoded, claim.position, claim.key))
+        proposeHeld()
+    }
+
+    func waitForMarkers(outlastsTask: Bool) async throws {
+        while !markers.areRecorded {
+            let wait = makeDelayID()
+            markers.heldSteps.append(wait)
+            try await waitForChange(as: wait, outlastsTask: outlastsTask)
+        }
+    }
+
+    /// The replay gate lets new calls act.
+    func releaseMarkers() {
+        markers.awaitsGate = false
+        proposeHeld()
+    }
+
+    /// Something may have been recorded at this position.
+    func followMarkers(at position: UInt32) {
+        guard let first = markers.queue.first, first.position == position, let key = first.markerKey,
+            let record = run.record(at: position)
+        else { return }
+        // A command of an earlier execution in this epoch may arrive late.
+        guard record.key.isExactly(key) else {
+            stall(.divergence(at: position, "the history holds the \(Call(record).title), the code decides \"\(key)\""))
+            return
+        }
+        _ = markers.queue.popFirst()
+        markers.isProposing = false
+        proposeHeld()
+        guard markers.areRecorded else { return }
+        for wait in markers.heldSteps { wake(wait) }
+        markers.heldSteps = []
+        if !run.admittedUpdates.isEmpty { executor.scheduler.wake(executor) }
+    }
+
+    private func proposeHeld() {
+        while isRunning, !markers.isProposing, !markers.awaitsGate, let next = markers.queue.first {
+            if next.markerKey == nil { _ = markers.queue.popFirst() } else { markers.isProposing = true }
+            propose(encoded: next.command, at: next.position)
+        }
+    }
+}

@@ -39,6 +39,30 @@ final class AttributeTests: XCTestCase {
         }
     }
 
+    func test_unusableAttributesAndTimeoutsThrowStepFailed_andHaveNoEffect() throws {
+        let attributes: [[String: Double]] = [["Rate": .nan], ["": 1], ["WorkflowId": 1], ["RaftoralFailure": 1]]
+        let options: [StartOptions] =
+            [.init(timeout: .zero), .init(runTimeout: .seconds(-1)), .init(memo: ["rate": Double.nan])]
+            + attributes.map { StartOptions(searchAttributes: $0) }
+        let code = Strict { context in
+            guard context.workflowID == "w" else { return 0 }
+            var count = 0
+            for (number, asked) in options.enumerated() {
+                do { try await context.startChild(Strict.self, nil, id: "\(number)", options: asked) } catch {
+                    if error is StepFailed { count += 1 }
+                }
+            }
+            for values in attributes {
+                do { try await context.upsertSearchAttributes(values) } catch { if error is StepFailed { count += 1 } }
+            }
+            return count
+        }
+        let (cluster, run) = try TestCluster.running(code)
+        XCTAssertEqual(try cluster.outcome(run), "completed 11")
+        XCTAssertFalse(cluster.events(of: run).contains(.startChildWorkflowExecutionInitiated))
+        XCTAssertFalse(cluster.events(of: run).contains(.upsertWorkflowSearchAttributes))
+    }
+
     func test_belowLevel10AttributesAndOptionsOfChildrenWait() throws {
         let parent = Strict { try await $0.child(Strict.self, nil, id: "child", options: .init(timeout: .seconds(1))) }
         for code in [stages, parent] {

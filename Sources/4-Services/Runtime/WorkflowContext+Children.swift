@@ -131,7 +131,11 @@ extension WorkflowContext {
         _ type: String, version: UInt32, on queue: String, _ payload: Payload, id: String,
         _ asked: StartOptions, _ errors: TypedErrors?, _ parentEnd: ParentEnd = .unspecified
     ) async throws -> Output {
-        let options = try RunOptions(ofChild: asked)
+        try requireStorable(Array(asked.memo.keys) + Array(asked.searchAttributes.keys) + [asked.priority.fairnessKey])
+        let options: RunOptions?
+        do { options = try RunOptions(ofChild: asked) } catch {
+            throw StepFailed(step: id, attempts: 1, message: describe(error))
+        }
         let record = try await awaited(Call(parentEnd == .unspecified ? .child : .childStart, id)) {
             run, epoch, claim in
             .delegation(
@@ -156,10 +160,13 @@ extension ParentEnd {
 
 extension RunOptions {
     fileprivate init?(ofChild options: StartOptions) throws {
-        try requireStorable(
-            Array(options.memo.keys) + Array(options.searchAttributes.keys) + [options.priority.fairnessKey])
+        for case let timeout? in [options.timeout, options.runTimeout] where timeout <= .zero {
+            throw WorkflowFailure("the child has not started, because its timeout is not positive: use nil for none")
+        }
         self.init(
-            options, memo: try options.memo.mapValues { try JSON.encode($0) },
-            searchAttributes: try options.searchAttributes.mapValues { try JSON.encode(searchAttribute: $0) })
+            options, memo: try payloads(of: options.memo, "memo") { try JSON.encode($0) },
+            searchAttributes: try payloads(of: options.searchAttributes, "search attribute") {
+                try JSON.encode(searchAttribute: $0)
+            })
     }
 }

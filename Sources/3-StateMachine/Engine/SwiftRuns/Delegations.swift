@@ -38,7 +38,7 @@ extension SwiftCommands {
         if engine.rules.takesSwiftOptions, let options = delegation.options,
             case .startChildWorkflowExecutionCommandAttributes(var child)? = command.attributes
         {
-            do { try child.add(options, parent: run) } catch {
+            do { try child.add(options, parent: run, engine.rules) } catch {
                 return fail(record, because: "\(error)", in: run, &change)
             }
             command.attributes = .startChildWorkflowExecutionCommandAttributes(child)

@@ -82,7 +82,7 @@ extension Temporal.StartWorkflowExecutionRequest {
 }
 
 extension Temporal.StartChildWorkflowExecutionCommandAttributes {
-    mutating func add(_ options: RunOptions, parent: Execution) throws(CommandRejection) {
+    mutating func add(_ options: RunOptions, parent: Execution, _ rules: Rules) throws(CommandRejection) {
         guard options.delayMilliseconds == 0 else {
             throw .invalid("a child cannot have a delay: sleep before its start")
         }
@@ -91,6 +91,7 @@ extension Temporal.StartChildWorkflowExecutionCommandAttributes {
         }
         var start = request
         try start.add(options)
+        if let reason = start.searchAttributes?.swiftNameProblem(rules) { throw .invalid(reason) }
         if let reason = start.searchAttributes?.problem(parent.attributeTypes) { throw .invalid(reason) }
         workflowExecutionTimeout = start.workflowExecutionTimeout
         workflowRunTimeout = start.workflowRunTimeout

@@ -13,7 +13,7 @@ extension SwiftCommands {
         try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))
         let attributes = Temporal.SearchAttributes(indexedFields: values.mapValues { Temporal.Payload($0) })
         let problem =
-            attributes.nameProblem(engine.rules)
+            attributes.swiftNameProblem(engine.rules)
             ?? attributes.problem(run.attributeTypes, present: run.request.searchAttributes)
             ?? run.commands.problem(in: [Temporal.Command(upserting: attributes)], change)?.reason
         if let problem { return fail(record, because: problem, in: run, &change) }
@@ -23,6 +23,18 @@ extension SwiftCommands {
             run.didChangeRequest()
         }
         return .recorded
+    }
+}
+
+extension Temporal.SearchAttributes {
+    /// Why the code of a Swift run may not set them: no filter would find the value. It may remove what its start has set.
+    func swiftNameProblem(_ rules: Rules) -> String? {
+        let names = indexedFields.filter { !$0.value.isNull }.keys
+        if names.contains("") { return "the name of a search attribute is empty: give it one" }
+        let reserved = names.filter { Column(rawValue: $0) != nil || $0.utf8.starts(with: "Raftoral".utf8) }
+        return reserved.min { $0.utf8.lexicographicallyPrecedes($1.utf8) }.map {
+            "the name \($0) is reserved for a built-in search attribute: choose another one"
+        } ?? nameProblem(rules)
     }
 }
 

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngine
 import RaftoralStorage
 import RaftoralWorkflows
 

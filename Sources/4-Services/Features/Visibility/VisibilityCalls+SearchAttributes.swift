@@ -1,3 +1,4 @@
+import RaftoralEngine
 import RaftoralOperatorMessages
 import RaftoralRouter
 import RaftoralTemporalMessages

@@ -61,6 +61,24 @@ final class ValidatorTests: XCTestCase {
         XCTAssertEqual(cluster[1].troubles[0]?.message.hasSuffix("needs protocol level 10: upgrade all nodes"), true)
     }
 
+    func test_continueAsNewDoesNotOvertakeAnAnswer() throws {
+        let code = Strict { [serve = account().code] context in
+            async let _ = serve(context)
+            _ = try await context.next(WorkflowSignal<Int>("go"))
+            try await context.continueAsNew(input: 0)
+        }
+        for level: UInt32 in [9, 10] {
+            let (cluster, run) = try TestCluster.upgraded(code, from: level)
+            cluster.update("withdraw", "1")
+            cluster.run { false }
+            cluster.signal("go", "0")
+            cluster.run()
+            XCTAssertEqual(
+                cluster.events(of: run).suffix(2),
+                [.workflowExecutionUpdateCompleted, .workflowExecutionContinuedAsNew])
+        }
+    }
+
     func test_anUpdateWakesAParkedRun_andOutlastsItsOwner() throws {
         let (cluster, run) = try TestCluster.running(account())
         XCTAssertEqual(cluster[1].runtime?.release(run), true)

@@ -10,6 +10,9 @@ struct Markers {
     fileprivate var queue: Deque<(command: Command, position: UInt32, markerKey: String?)> = []
     /// Steps whose bodies wait for them.
     fileprivate var heldSteps: [WaitID] = []
+    fileprivate var heldEnd: Command?
+    fileprivate var addedCount = 0
+    fileprivate var recordedCount = 0
     fileprivate var isProposing = false
     /// The replay may still stall, and then its decisions must not count.
     fileprivate var awaitsGate = false
@@ -23,15 +26,35 @@ extension RunExecution {
     func propose(marker encoded: Command, of claim: Claim) {
         if calls.gate?.holdsAllCalls == true { markers.awaitsGate = true }
         markers.queue.append((encoded, claim.position, claim.key))
+        markers.addedCount += 1
         proposeHeld()
     }
 
+    /// Waits only for the markers so far, so that a stream of updates cannot starve a step.
     func waitForMarkers(outlastsTask: Bool) async throws {
-        while !markers.areRecorded {
+        let count = markers.addedCount
+        while markers.recordedCount < count {
             let wait = makeDelayID()
             markers.heldSteps.append(wait)
             try await waitForChange(as: wait, outlastsTask: outlastsTask)
         }
+    }
+
+    /// The end does not overtake an answer: its caller would get an error, although the result or the next run has the update.
+    func propose(end: Command) {
+        markers.heldEnd = end
+        let holdsAnswer = markers.queue.contains {
+            if case .checkpoint(let held) = $0.command { held.kind == .answer } else { false }
+        }
+        if holdsAnswer { releaseMarkers() } else { proposeHeldEnd() }
+    }
+
+    /// False: no end waits for a marker.
+    @discardableResult
+    func proposeHeldEnd() -> Bool {
+        guard let end = markers.heldEnd.take() else { return false }
+        propose(end) { $0.judge($1) }
+        return true
     }
 
     /// The replay gate lets new calls act.
@@ -48,19 +71,24 @@ extension RunExecution {
         // A command of an earlier execution in this epoch may arrive late.
         guard record.key.isExactly(key) else {
             stall(.divergence(at: position, "the history holds the \(Call(record).title), the code decides \"\(key)\""))
+            proposeHeldEnd()
             return
         }
         _ = markers.queue.popFirst()
         markers.isProposing = false
+        markers.recordedCount += 1
         proposeHeld()
-        guard markers.areRecorded else { return }
         for wait in markers.heldSteps { wake(wait) }
         markers.heldSteps = []
+        guard markers.areRecorded else { return }
+        proposeHeldEnd()
         if !run.admittedUpdates.isEmpty { executor.scheduler.wake(executor) }
     }
 
     private func proposeHeld() {
-        while isRunning, !markers.isProposing, !markers.awaitsGate, let next = markers.queue.first {
+        while isRunning || markers.heldEnd != nil, !markers.isProposing, !markers.awaitsGate,
+            let next = markers.queue.first
+        {
             if next.markerKey == nil { _ = markers.queue.popFirst() } else { markers.isProposing = true }
             propose(encoded: next.command, at: next.position)
         }

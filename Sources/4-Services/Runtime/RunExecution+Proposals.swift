@@ -103,6 +103,7 @@ extension RunExecution {
             .limitExceeded(.runningCount, _, _):
             return .again
         case .positionConflict, .limitExceeded, .invalid, .alreadyExists, .alreadyEnded, .unknownTimer, .timerNotDue:
+            if proposeHeldEnd() { return .settled }
             guard isRunning else {
                 runtime.log(id, "cannot conclude: \(refusal)")
                 runtime.lost(self)

@@ -465,6 +465,8 @@ final class RunExecution {
     func fail(_ message: String) {
         guard isRunning else { return }
         conclude(.failed, nil, failure: runtime.bounded(message))
+        // The cluster may have refused the very marker that the end would wait for.
+        proposeHeldEnd()
         cancelTasks()
     }
 
@@ -475,7 +477,7 @@ final class RunExecution {
             run: id, epoch: epoch, status: status, result: result, failure: failure, next: next, isFinal: isFinal)
         guard let command = encoded(.end(end)) else { return }
         state = .concluding
-        propose(command) { $0.judge($1) }
+        propose(end: command)
     }
 }
 

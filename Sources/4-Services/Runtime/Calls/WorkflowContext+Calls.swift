@@ -89,7 +89,10 @@ extension WorkflowContext {
         bind?(StepKeys(execution.run)[claim.position, number: claim.marks?.keyNumber ?? 0])
         if !execution.isRecorded(claim.position) {
             if claim.marks == nil, !outlastsTask { try await execution.waitInGap(at: claim.position) }
-            if !execution.markers.areRecorded { try await execution.waitForMarkers(outlastsTask: outlastsTask) }
+            // An answer has no body, so only its command waits.
+            if !execution.markers.areRecorded, call.kind != .answer {
+                try await execution.waitForMarkers(outlastsTask: outlastsTask)
+            }
             if call.isCompensation, let saga = WorkflowSaga.undone { try await execution.endWork(of: saga) }
             try await execution.proposeOutcome(
                 of: claim, call.kind, outlastsTask: outlastsTask, isBound: bind != nil, undoneKey: undoneKey, produce)

@@ -25,11 +25,13 @@ extension ExecutionCommand.FinishStep: EngineCommand {
             reached("a worker repeats a result whose decisions are stored")
             guard run.isRunning else { return .decided(decided, activities: []) }
             return engine.update(run, &change) { run, _ in
-                .decided(decided, activities: run.activities.redeliver(after: token, to: identity))
+                .decided(decided, activities: run.activities.redeliver(after: callToken, to: identity))
             }
         }
         let run = try engine.activityRun(ActivityTarget(token: token), hasEnded: true, &change)
-        if let task = run.workflowTask.pending, task.isStarted, task.requestID == taskRequestID {
+        if let task = run.workflowTask.pending, task.isStarted, task.requestID == taskRequestID,
+            !run.workflowTask.mayBeStaleAtWorker(change)
+        {
             reached("a repeated result gets its workflow task again")
             return .task(run.token(of: task))
         }
@@ -38,17 +40,21 @@ extension ExecutionCommand.FinishStep: EngineCommand {
         }
     }
 
-    /// Attempts that one entry has handed out differ only in their events.
+    /// Names the call. The leader may remove its decisions from one copy, so only their assumption counts.
     fileprivate var fingerprint: UInt64 {
         var hash = StableHash(seed: token.check)
         hash.add(token.startedIndex.rawValue)
         hash.add(UInt64(bitPattern: token.scheduledEventID))
+        hash.add(UInt64(bitPattern: lastEventID))
+        hash.add(identity)
         return hash.mixed
     }
 
-    fileprivate var taskRequestID: String {
-        EagerRequestID.first(token) + "-" + String(token.scheduledEventID, radix: 36)
-    }
+    /// The tasks of one entry share their index and check. With the attempt's own token, the repeated completion of another one
+    /// would get this call's eager attempts.
+    fileprivate var callToken: TaskToken { TaskToken(startedIndex: token.startedIndex, check: fingerprint) }
+
+    fileprivate var taskRequestID: String { EagerRequestID.first(callToken) }
 }
 
 extension WorkflowTaskPart {
@@ -65,13 +71,19 @@ extension WorkflowTaskPart {
         if run.isRunning { run.endIfTooLong(&change) }
         // A task that was queued before is in a queue of the leader, or on its way to a poll.
         guard wasIdle, phase == .queued, sticky?.workerTaskQueue?.name.isExactly(finish.stickyQueue) == true,
-            run.version.ofLastTask == run.version.ofNextTask
+            run.version.ofLastTask == run.version.ofNextTask, !mayBeStaleAtWorker(change)
         else { return .done }
         guard let decisions = finish.decisions, isAsAssumed(by: finish, lastEventID: lastEventID) else {
             return startEagerly(identity: finish.identity, requestID: finish.taskRequestID, &change).map { .task($0) }
                 ?? .done
         }
         return decide(decisions, of: finish, &change)
+    }
+
+    /// The worker may have cached events that a rewind has lost. Then it has to poll, because only a poll gets an eviction task.
+    fileprivate func mayBeStaleAtWorker(_ change: borrowing Change) -> Bool {
+        guard let index = change.conditions.rewind?.rewoundIndex, run.id.index < index else { return false }
+        return !isSticky(to: sticky?.workerTaskQueue?.name ?? "", after: index)
     }
 
     /// Equal ids alone prove nothing, because a restore uses them again. But the valid token of a step that the last workflow task
@@ -87,13 +99,16 @@ extension WorkflowTaskPart {
         _ change: inout Change
     ) -> ExecutionResult {
         guard let token = startEagerly(identity: finish.identity, &change), let task = pending else { return .done }
-        let request = Temporal.RespondWorkflowTaskCompletedRequest(
-            commands: decisions.commands, identity: finish.identity, stickyAttributes: sticky,
-            versioningBehavior: decisions.versioningBehavior, deploymentOptions: decisions.deploymentOptions)
+        var request = decisions
+        request.identity = finish.identity
+        request.stickyAttributes = sticky
+        // The response has no task beside the attempts, and this task has carried no query.
+        request.returnNewWorkflowTask = false
+        request.queryResults = [:]
         let completion = ExecutionCommand.CompleteWorkflowTask(
             token: token, request: request, functions: finish.functions)
         // Invalid commands fail the task. The worker learns the reason when it completes the next attempt.
-        guard case .completed(_, let activities, _)? = try? complete(completion, calledWith: finish.token, &change)
+        guard case .completed(_, let activities, _)? = try? complete(completion, calledWith: finish.callToken, &change)
         else { return .done }
         reached("one entry stores a result and the decisions after it")
         let decided = DecidedStep(

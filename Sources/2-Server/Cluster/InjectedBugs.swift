@@ -184,4 +184,8 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     package static let failsPausingSteps = NodeInjectedBugs(rawValue: 1 << 86)
     /// An answer ends any pause of its step.
     package static let answersAnyPause = NodeInjectedBugs(rawValue: 1 << 87)
+    /// The decisions that come with a result are stored, whichever event they assume to be the last.
+    package static let ignoresAssumedEvents = NodeInjectedBugs(rawValue: 1 << 88)
+    /// A repeated `FinishStep` is refused, like any report about an attempt that is over.
+    package static let forgetsFinishedSteps = NodeInjectedBugs(rawValue: 1 << 89)
 }

@@ -17,6 +17,8 @@ package final class Auditor {
     private(set) var calls: [Call] = []
     private(set) var decisions: [String: Decision] = [:]
     private(set) var attempts: [Attempt] = []
+    /// By run id.
+    private(set) var finishCalls: [String: [FinishCall]] = [:]
     private(set) var readings: [Reading] = []
     /// The workflow ids of the runs that anybody has heard of.
     private(set) var knownRuns: [String: String] = [:]
@@ -84,6 +86,7 @@ package final class Auditor {
 
     package func note(_ decision: Decision, tag: String) { decisions[tag] = decision }
     package func note(_ attempt: Attempt) { attempts.append(attempt) }
+    package func note(_ call: FinishCall) { finishCalls[call.runID, default: []].append(call) }
     package func note(runID: String, of workflowID: String) { knownRuns[runID] = workflowID }
     package func note(webhook url: String) { webhooks.insert(url) }
 
@@ -152,6 +155,7 @@ package final class Auditor {
         checkRuns(evidence)
         checkSteps(evidence)
         checkDecisions(evidence)
+        for run in evidence.runs where !revivedIDs.contains(run.workflowID) { checkFinishCalls(of: run) }
         checkMessages(evidence)
         checkChildren(evidence)
         checkTerminations(evidence)

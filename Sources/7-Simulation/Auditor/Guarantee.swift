@@ -56,6 +56,8 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
     package static let nothingIsLate = Rule(.progress, "without faults, nothing is late")
     package static let runsEndUnderSignals = Rule(.progress, "a run ends under steady signals")
     package static let pollsAreAnswered = Rule(.progress, "a poll is answered by its deadline or its worker's shutdown")
+    package static let rightDecisionsAreTaken = Rule(.progress, "decisions on the right history are taken")
+    package static let repetitionsGetTasks = Rule(.progress, "a repeated result gets the same tasks")
     package static let nodesServe = Rule(.progress, "a connected node serves")
     package static let waitsEnd = Rule(.progress, "a wait ends, or is reported as stuck")
     package static let awaitedChildrenLive = Rule(.progress, "an awaited child is open, or the wait is reported")

@@ -1,4 +1,5 @@
 import RaftoralBase
+@_spi(Injected) import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages
@@ -13,10 +14,18 @@ extension TemporalService {
     func finishStep(_ call: any ServiceCall, _ request: FinishStepRequest) {
         guard let token = ownToken(request.taskToken) else { return translate(request, call, for: finishStep) }
         let decisions = decisions(of: request)
-        let command = ExecutionCommand.FinishStep(
+        var command = ExecutionCommand.FinishStep(
             token: token, identity: request.identity, result: request.result, stickyQueue: request.stickyQueue,
             decisions: decisions, functions: functions(startedBy: decisions?.commands ?? [], call),
             lastEventID: request.lastEventID)
+        if dispatcher.injectedBugs.contains(.ignoresAssumedEvents), let run = engine.run(token.run) {
+            command.lastEventID = run.history.count
+        }
+        if dispatcher.injectedBugs.contains(.forgetsFinishedSteps), let run = engine.run(token.run),
+            run.activities.element(ofEvent: token.scheduledEventID) == nil
+        {
+            command.lastEventID = -1
+        }
         let number = dispatcher.completions.add(call, request, now: dispatcher.now)
         dispatcher.propose(.finishStep(command), in: namespace, by: call.principal) {
             dispatcher.completions.remove(number)

@@ -50,6 +50,7 @@ package struct Predictions {
         FamilyPredictions(all: self).check()
         ActivityPredictions(all: self).check()
         TaskPredictions(all: self).check()
+        FinishPredictions(all: self).check()
         DescriptionPredictions(auditor: auditor).check(evidence)
     }
 

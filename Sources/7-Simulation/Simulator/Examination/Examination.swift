@@ -40,6 +40,7 @@ final class Examination {
         outside.anyPlacement = { [unowned self] in cluster.groups.map { [namespaceGroupKey: $0.anyPlacement()] } ?? [:]
         }
         outside.auditor.onFinding = { [unowned self] _ in isStopped = true }
+        outside.finishesSteps = options.seed % 4 != 1
         outside.hasGroups = plan.hasGroups
         outside.auditor.calm = plan.calm(on: cluster.profile)
         cluster.servers[Webhooks.host] = Webhooks.server(outside)

@@ -62,6 +62,19 @@ extension InjectedBug {
         ) {
             $0.nodeBugs = .forgetsFailedAdmissions
         },
+        planBug("FinishStep ignores the last event", Rule.decisionsFollowHistory, [.activities], from: 4) {
+            $0.nodeBugs = .ignoresAssumedEvents
+        },
+        planBug("FinishStep delivers no task again", Rule.repetitionsGetTasks, [.activities], from: 2) {
+            $0.nodeBugs = .forgetsFinishedSteps
+        },
+        planBug("FinishStep drops all decisions", Rule.rightDecisionsAreTaken, [.activities], from: 2) {
+            $0.distortion = {
+                guard case .finishStep(var finish) = $0 else { return $0 }
+                finish.decisions = nil
+                return .finishStep(finish)
+            }
+        },
         // Most of these had scripts of their own.
         planBug("children outlive their parent", Rule.commandsAreRecorded, [.children]) {
             $0.distortion = distortingCommands {

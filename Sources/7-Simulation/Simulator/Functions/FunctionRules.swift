@@ -95,6 +95,7 @@ final class FunctionRules {
     }
 
     func check(_ events: [Temporal.HistoryEvent], of run: Temporal.WorkflowExecution) {
+        auditor.checkFinishCalls(of: Run(workflowID: run.workflowID, runID: run.runID, events: events))
         var (stepID, number, batches) = ("", Int32(0), Set<[UInt8]>())
         let begun = attempts[run.runID] ?? []
         // A function has one stage open at a time.

@@ -1,17 +1,24 @@
 import RaftoralAuditor
 import RaftoralBase
+import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport
 
-/// A worker that behaves as those of Raftoral's own SDKs do (SDKs/Python/raftoral/_worker), without a cache of runs.
+/// A worker that behaves as those of Raftoral's own SDKs do (SDKs/Python/raftoral/_worker). It keeps runs only to decide after a step.
 final class FunctionWorker {
     let machine: ClientMachine
     let channel: AppChannel
     let rules: FunctionRules
     unowned let outside: Outside
     private var random: SeededRandom
+    private let finisher: StepFinisher
+    /// The events of each run's last task, and what follows from its command.
+    private var assumptions: [String: (events: [Temporal.HistoryEvent], history: AssumedHistory)] = [:]
 
+    /// Nobody polls it, so the tasks that no response carries take the normal queue.
+    private static let stickyQueue = Temporal.TaskQueue(
+        name: "app-sticky", kind: .sticky, normalName: FunctionCode.queue.name)
     private static let key = "app/raftoral-2"
     private static let pollCount = 4
 
@@ -19,6 +26,7 @@ final class FunctionWorker {
         (self.outside, self.rules) = (outside, rules)
         random = outside.world.random("function worker")
         machine = ClientMachine("f1", network, seed: random.next())
+        finisher = StepFinisher(outside, on: machine, delaysTasks: false)
         channel = AppChannel(outside, rules, machine.environment)
     }
 
@@ -82,12 +90,53 @@ final class FunctionWorker {
             return
         }
         let command = FunctionCode(events).nextCommand(of: run, isEager: random.chance(perMille: 500))
-        let request = Temporal.RespondWorkflowTaskCompletedRequest(
+        var request = Temporal.RespondWorkflowTaskCompletedRequest(
             taskToken: task.taskToken, commands: command.map { [.init(attributes: $0)] } ?? [], identity: Self.key,
             namespace: FunctionCode.namespace, sdkMetadata: FunctionCode.metadata)
+        if outside.finishesSteps, case .scheduleActivityTaskCommandAttributes = command {
+            request.stickyAttributes = .init(
+                workerTaskQueue: Self.stickyQueue, scheduleToStartTimeout: .init(seconds: 1))
+        }
         let (sentAt, era) = (outside.now, outside.era)
         let answer = await channel.insist(request) { outside.now < sentAt + 2 * FunctionCode.lease }
+        if case .success = answer { assume(command, after: events, in: run.runID) }
         for step in (try? answer.get())?.activityTasks ?? [] { execute(step, sentAt: sentAt, era: era) }
+    }
+
+    private func assume(
+        _ command: Temporal.Command.Attributes?, after events: [Temporal.HistoryEvent], in runID: String
+    ) {
+        assumptions[runID] = command.flatMap { AssumedHistory(after: Int64(events.count), [$0]) }.map { (events, $0) }
+    }
+
+    /// Returns false if the cluster refuses the result.
+    func report(_ result: [UInt8], of attempt: StepAttempt) async -> Bool {
+        let (task, run) = (attempt.task, attempt.run)
+        guard outside.finishesSteps, attempt.batches.isEmpty else {
+            let request = Temporal.RespondActivityTaskCompletedRequest(
+                taskToken: task.taskToken, result: result, namespace: FunctionCode.namespace)
+            return (try? await channel.insist(request).get()) != nil
+        }
+        var request = FinishStepRequest(
+            taskToken: task.taskToken, result: result, identity: outside.nextTag(), namespace: FunctionCode.namespace,
+            stickyQueue: Self.stickyQueue.name)
+        var events: [Temporal.HistoryEvent] = []
+        var command: Temporal.Command.Attributes?
+        if task.attempt == 1, task.retryPolicy?.maximumAttempts != 1, let known = assumptions[run.runID],
+            let history = known.history.adding(result, of: task.activityID)
+        {
+            events = known.events + history.events
+            command = FunctionCode(events).nextCommand(of: run, isEager: random.chance(perMille: 500))
+            request.decisions = Worker.Completion(commands: [.init(attributes: command)]).encoded()
+            request.lastEventID = history.lastEventID
+        }
+        let (sentAt, era) = (outside.now, outside.era)
+        let response = await finisher.finish(request, in: run.runID) { [channel] in await channel.insist($0) }
+        guard let response, case let tasks = response.tasks else { return false }
+        if response.isDecided { assume(command, after: events, in: run.runID) }
+        for step in tasks.activityTasks { execute(step, sentAt: sentAt, era: era) }
+        if let next = tasks.workflowTask { machine.loop.run { await self.decide(next) } }
+        return true
     }
 
     private func events(of task: Temporal.PollWorkflowTaskQueueResponse) async -> [Temporal.HistoryEvent]? {
@@ -95,6 +144,13 @@ final class FunctionWorker {
         var events = Temporal.events(of: task.history)
         var request = Temporal.GetWorkflowExecutionHistoryRequest(
             namespace: FunctionCode.namespace, execution: task.workflowExecution, nextPageToken: task.nextPageToken)
+        // The task in the response to a result has only the new events.
+        if events.first?.eventID != 1 {
+            request.nextPageToken = []
+            guard let page = try? await channel.insist(request).get() else { return nil }
+            events = Temporal.events(of: page.history)
+            request.nextPageToken = page.nextPageToken
+        }
         while !request.nextPageToken.isEmpty {
             guard let page = try? await channel.insist(request).get() else { return nil }
             events += Temporal.events(of: page.history)

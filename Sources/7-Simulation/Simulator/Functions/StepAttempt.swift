@@ -133,9 +133,7 @@ final class StepAttempt {
 
     private func complete() async {
         phase = .reporting
-        let request = Temporal.RespondActivityTaskCompletedRequest(
-            taskToken: task.taskToken, result: Temporal.payloads(text: name), namespace: FunctionCode.namespace)
-        if case .failure = await channel.insist(request) {
+        if await !worker.report(Temporal.payloads(text: name), of: self) {
             await worker.rules.checkRefusal(of: self, "the result", channel)
         }
     }

@@ -79,14 +79,14 @@ final class Caller {
             return .failure(GRPCStatus(.unavailable, "no node has an address"))
         }
         link.openCallCount += 1
-        let record = outside.auditor.traffic.begin(path, request, at: outside.now)
+        let endRecord = outside.auditor.traffic.record(path, request, at: outside.now)
         var result: Result<[UInt8], GRPCStatus> = await completed { resume in
             let call = link.channel.unary(path, request, metadata: Metadata(), timeout: timeout, completion: resume)
             if let lifetime { _ = environment.clock.schedule(after: lifetime, call.cancel) }
         }
         link.openCallCount -= 1
         result = result.map { outside.auditor.traffic.distortion(path, $0) }
-        record.end(result, at: outside.now)
+        endRecord(result, outside.now)
         outside.didAnswer(path, from: link.address, result)
         if case .failure(let status) = result, [.unavailable, .deadlineExceeded].contains(status.code), link === current
         {

@@ -14,6 +14,8 @@ final class Outside {
     /// The nodes of a cluster that a promotion has replaced, and that have started since.
     var replaced: Set<HostPort> = []
     var hasGroups = false
+    /// Whether workers report most results by `FinishStep`. Otherwise they make only Temporal's calls.
+    var finishesSteps = false
     /// The plan is over.
     var isWindingDown = false
     /// The activities of the type `doomed` that have failed. Their cause is gone since.

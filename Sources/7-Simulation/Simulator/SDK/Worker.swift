@@ -1,6 +1,7 @@
 import RaftoralAuditor
 import RaftoralBase
 import RaftoralEngine
+import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
@@ -9,6 +10,7 @@ import RaftoralTransport
 /// One life of a worker. It treats its start, its cache and its tasks as the core of Temporal's SDKs does.
 final class Worker {
     typealias WorkflowTask = Temporal.PollWorkflowTaskQueueResponse
+    typealias Completion = Temporal.RespondWorkflowTaskCompletedRequest
     typealias ActivityTask = Temporal.PollActivityTaskQueueResponse
 
     /// What goes wrong with the next task.
@@ -42,6 +44,9 @@ final class Worker {
     private let caller: Caller
     private var random: SeededRandom
     private var cache: [String: WorkflowCode] = [:]
+    /// What follows from the last completed task of each run. It may be outdated, which the server has to notice.
+    private var assumptions: [String: (code: WorkflowCode, history: AssumedHistory)] = [:]
+    private let finisher: StepFinisher
     private var failureCount = 0
     private var cancelsPollsUntil: Nanoseconds = 0
     let settings: Settings
@@ -55,6 +60,7 @@ final class Worker {
         (self.identity, self.machine, self.outside) = (identity, machine, outside)
         self.settings = settings
         random = SeededRandom(seed: machine.environment.randomSeed)
+        finisher = StepFinisher(outside, on: machine, delaysTasks: true)
         caller = Caller(outside, machine.environment, seed: random.next())
     }
 
@@ -184,26 +190,11 @@ final class Worker {
         if let order = WorkflowCode.breakingOrder(in: task.messages), outside.auditor.findings.isEmpty {
             return await spoil(task, by: order)
         }
-        let (tag, digest) = (outside.nextTag(), code.digest)
+        let tag = outside.nextTag()
         let messages = code.accept(task.messages)
-        let commands = code.commands(
-            of: execution.workflowID, repeatsCron: !outside.isWindingDown, tag: outside.nextTag)
-        let isPinned = !settings.build.isEmpty && ["a", "c", "e"].contains(execution.workflowID.first)
-        outside.auditor.note(
-            Decision(digest: digest, commands: commands, build: settings.build, pins: isPinned), tag: tag)
-        let answers: [WorkflowCode.Command] = messages.filter { !$0.id.hasSuffix("Rejection") }.map {
-            .protocolMessageCommandAttributes(.init(messageID: $0.id))
-        }
-        let request = Temporal.RespondWorkflowTaskCompletedRequest(
-            taskToken: task.taskToken, commands: (answers + commands).map { .init($0, summary: tag) }, identity: tag,
-            stickyAttributes: code.neglectsStickyQueue
-                ? WorkflowCode.neglectedQueue(of: execution.workflowID)
-                : .init(workerTaskQueue: stickyQueue, scheduleToStartTimeout: .init(seconds: 2)),
-            returnNewWorkflowTask: random.chance(perMille: 700), forceCreateNewWorkflowTask: code.forcesTask,
-            queryResults: task.queries.mapValues { code.answer($0, in: execution.runID) },
-            namespace: defaultNamespace, messages: messages, sdkMetadata: Self.sdkMetadata,
-            versioningBehavior: settings.build.isEmpty ? .unspecified : isPinned ? .pinned : .autoUpgrade,
-            deploymentOptions: settings.deploymentOptions)
+        var request = decide(code, of: execution, tag: tag, messages: messages)
+        request.taskToken = task.taskToken
+        request.queryResults = task.queries.mapValues { code.answer($0, in: execution.runID) }
         let call = outside.auditor.call(.decision, tag, on: execution.workflowID)
         // A task that leaves no event need not be stored.
         call.mustAct = !request.commands.isEmpty
@@ -215,9 +206,36 @@ final class Worker {
             if !tokens.isEmpty, answer.workflowTask == nil, eagerTokens.isSuperset(of: tokens) { continue }
             eagerTokens.formUnion(tokens)
             if answer.resetHistoryEventID == 0, failureCount == self.failureCount { cache[execution.runID] = replayed }
-            for activity in answer.activityTasks { machine.loop.run { [self] in await execute(activity, of: era) } }
-            if let next = answer.workflowTask { machine.loop.run { [self] in await take(next, of: era) } }
+            assume(request, after: replayed, in: execution.runID)
+            begin(answer, of: era)
         }
+    }
+
+    private func begin(_ tasks: Temporal.RespondWorkflowTaskCompletedResponse, of era: Int) {
+        for activity in tasks.activityTasks { machine.loop.run { [self] in await execute(activity, of: era) } }
+        if let next = tasks.workflowTask { machine.loop.run { [self] in await take(next, of: era) } }
+    }
+
+    private func decide(
+        _ code: WorkflowCode, of execution: Temporal.WorkflowExecution, tag: String, messages: [Temporal.Message] = []
+    ) -> Completion {
+        let commands = code.commands(
+            of: execution.workflowID, repeatsCron: !outside.isWindingDown, tag: outside.nextTag)
+        let isPinned = !settings.build.isEmpty && ["a", "c", "e"].contains(execution.workflowID.first)
+        outside.auditor.note(
+            Decision(digest: code.digest, commands: commands, build: settings.build, pins: isPinned), tag: tag)
+        let answers: [WorkflowCode.Command] = messages.filter { !$0.id.hasSuffix("Rejection") }.map {
+            .protocolMessageCommandAttributes(.init(messageID: $0.id))
+        }
+        return Completion(
+            commands: (answers + commands).map { .init($0, summary: tag) }, identity: tag,
+            stickyAttributes: code.neglectsStickyQueue
+                ? WorkflowCode.neglectedQueue(of: execution.workflowID)
+                : .init(workerTaskQueue: stickyQueue, scheduleToStartTimeout: .init(seconds: 2)),
+            returnNewWorkflowTask: random.chance(perMille: 700), forceCreateNewWorkflowTask: code.forcesTask,
+            namespace: defaultNamespace, messages: messages, sdkMetadata: Self.sdkMetadata,
+            versioningBehavior: settings.build.isEmpty ? .unspecified : isPinned ? .pinned : .autoUpgrade,
+            deploymentOptions: settings.deploymentOptions)
     }
 
     /// A cached run takes only the events that are new to it. Returns nil if the task does not fit the cache or the history.
@@ -312,7 +330,9 @@ final class Worker {
             outside.auditor.note(Attempt(task))
             outside.attempts[execution.workflowID] = (task.activityID, execution.runID)
         }
-        if type == Predictions.samplePrefix { return await SampleAttempt(task, caller, seed: random.next()).execute() }
+        if type == Predictions.samplePrefix {
+            return await SampleAttempt(task, caller, seed: random.next()).execute { await finish(task, $0, of: era) }
+        }
         let isShaky = type == "shaky" && task.attempt < 3
         guard var (fails, answerCount) = await work() else { return }
         for _ in 0..<(type == "slow" ? 3 : isShaky ? 1 : 0) where !fails {
@@ -348,9 +368,47 @@ final class Worker {
         calls.first?.attempt = Attempt(task)
         let request = Temporal.RespondActivityTaskCompletedRequest(
             taskToken: task.taskToken, result: Temporal.payloads(text: tag), namespace: defaultNamespace)
-        while answerCount > 0 {
-            answerCount -= 1
-            await caller.send(request, noting: calls)
+        if await finish(task, request.result, noting: calls, of: era) { answerCount -= 1 }
+        for _ in 0..<answerCount { await caller.send(request, noting: calls) }
+    }
+
+    // MARK: - FinishStep
+
+    private func assume(_ completion: Completion, after code: WorkflowCode, in runID: String) {
+        guard outside.finishesSteps, completion.messages.isEmpty else { return }
+        let history = AssumedHistory(after: code.eventCount, completion.commands.compactMap(\.attributes))
+        if let history { assumptions[runID] = (code, history) }
+    }
+
+    /// Returns false if the result is left to Temporal's call.
+    private func finish(_ task: ActivityTask, _ result: [UInt8], noting calls: [Call] = [], of era: Int) async -> Bool {
+        guard outside.finishesSteps, random.chance(perMille: 800) else { return false }
+        let run = task.workflowExecution ?? .init()
+        var request = FinishStepRequest(
+            taskToken: task.taskToken, result: result,
+            identity: "\(task.activityID) \(outside.nextTag()) \(task.attempt)", namespace: defaultNamespace,
+            stickyQueue: stickyQueue.name)
+        var decided: (code: WorkflowCode, completion: Completion)?
+        var calls = calls
+        if let known = assumptions[run.runID], let history = known.history.adding(result, of: task.activityID),
+            random.chance(perMille: 800)
+        {
+            var code = known.code
+            for event in history.events { code.apply(event) }
+            if !outside.isWindingDown, random.chance(perMille: 500) { code.addNextStep() }
+            let completion = decide(code, of: run, tag: request.identity)
+            decided = (code, completion)
+            request.decisions = completion.encoded()
+            request.lastEventID = history.lastEventID
+            calls.append(outside.auditor.call(.decision, request.identity, on: run.workflowID))
+            calls.last?.mustAct = false
         }
+        let response = await finisher.finish(request, in: run.runID) { [caller, calls] in
+            await caller.send($0, noting: calls)
+        }
+        guard let response else { return true }
+        if response.isDecided, let decided { assume(decided.completion, after: decided.code, in: run.runID) }
+        begin(response.tasks, of: era)
+        return true
     }
 }

@@ -108,6 +108,14 @@ struct WorkflowCode {
         }
     }
 
+    /// Orders begin their steps at once. This gives the decisions after a result something to begin, too.
+    mutating func addNextStep() {
+        guard start.workflowType?.name.hasPrefix("ordered") == true, ending == nil,
+            !start.workflowID.hasPrefix(Predictions.samplePrefix)
+        else { return }
+        take([["marker"], ["step", "plain"]])
+    }
+
     private mutating func take(_ new: [[String]]) {
         for order in new {
             if !Self.endings.contains(order[0]) {

@@ -22,14 +22,15 @@ struct SampleAttempt {
     private var identity: String { "\(task.activityID) \(task.attempt)" }
     private var run: Temporal.WorkflowExecution { task.workflowExecution ?? .init() }
 
-    func execute() async {
+    /// - Parameter finish: reports the result by `FinishStep`, or returns false.
+    func execute(finish: ([UInt8]) async -> Bool) async {
         for _ in 0..<draw.one(of: [0, 0, 1, 2]) {
             await caller.sleep(milliseconds: UInt64(draw.number(20...400)))
             if await beat(), draw.chance(60) { return await cancel() }
         }
         if draw.chance(40) { await describe() }
         if draw.chance(20) { return }
-        guard task.attempt < 4, draw.chance(75) else { return await complete() }
+        guard task.attempt < 4, draw.chance(75) else { return await complete(finish) }
         await fail()
         if draw.chance(60) { await describe() }
     }
@@ -52,17 +53,17 @@ struct SampleAttempt {
         return (try? await caller.send(request).get())?.cancelRequested == true
     }
 
-    private func complete() async {
+    private func complete(_ finish: ([UInt8]) async -> Bool) async {
+        let result = draw.payloads()
         if isByID {
             await caller.send(
                 Temporal.RespondActivityTaskCompletedByIdRequest(
                     namespace: defaultNamespace, workflowID: run.workflowID, runID: run.runID,
-                    activityID: task.activityID, result: draw.payloads(), identity: identity))
-        } else {
+                    activityID: task.activityID, result: result, identity: identity))
+        } else if await !finish(result) {
             await caller.send(
                 Temporal.RespondActivityTaskCompletedRequest(
-                    taskToken: task.taskToken, result: draw.payloads(), identity: identity, namespace: defaultNamespace)
-            )
+                    taskToken: task.taskToken, result: result, identity: identity, namespace: defaultNamespace))
         }
     }
 

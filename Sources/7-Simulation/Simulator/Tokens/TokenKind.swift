@@ -59,6 +59,7 @@ package enum TokenKind: String, CaseIterable, Sendable {
         let success = Temporal.NexusResponse(variant: .startOperation(.init(variant: .syncSuccess(.init()))))
         return [
             Temporal.RecordActivityTaskHeartbeatRequest(taskToken: token, namespace: name),
+            FinishStepRequest(taskToken: token, namespace: name, stickyQueue: "sticky", lastEventID: 5),
             Temporal.RespondActivityTaskCompletedRequest(taskToken: token, namespace: name),
             Temporal.RespondActivityTaskFailedRequest(taskToken: token, failure: failure, namespace: name),
             Temporal.RespondActivityTaskCanceledRequest(taskToken: token, namespace: name),

@@ -205,7 +205,9 @@ export class RunContext implements Context {
     const { name, schema }: Signal<unknown> = typeof signal === "string" ? { name: signal } : signal;
     checkNames(options, ["timeout", "default"]);
     const span = options.timeout === undefined ? undefined : milliseconds(options.timeout);
-    const wait = new Wait(run, `receive ${name}`, callerOf(this.receive), span);
+    // A stack trace is costly, and nobody sees the line of a wait that ends at once.
+    const endsAtOnce = !schema && !run.polled.size && run.signals.has(name);
+    const wait = new Wait(run, `receive ${name}`, endsAtOnce ? () => "" : callerOf(this.receive), span);
     wait.signalName = name;
     wait.schema = schema;
     wait.expire = () =>

@@ -34,6 +34,10 @@ export class Signals {
     if (!this.unread.get(name)?.push(arrival)) this.unread.set(name, [arrival]);
   }
 
+  has(name: string): boolean {
+    return Boolean(this.unread.get(name)?.length);
+  }
+
   /** Takes the header that `carried` has made. */
   inherit(header: Payload): void {
     const [names, ...payloads] = decode("Payloads", header.data).payloads;

@@ -1,4 +1,4 @@
-// What each event of a history does to its run.
+// What each event of a history does to its run. A handler that reads a further field must check wire/unread.ts and forecast.ts.
 
 import { RunFailed, StepFailed } from "../errors";
 import { ending, errorOf } from "../wire/failures";

@@ -14,6 +14,7 @@ import type { Settings } from "./settings";
 import { refusesSize } from "./statuses";
 import { Roster } from "./tables";
 import { Transfers } from "./transfers";
+import { TASK_METHODS } from "./unread";
 
 // The connections of one client. Further calls wait for room.
 const LINK_COUNT_MAX = 200;
@@ -118,7 +119,7 @@ class Call {
     this.channel.hasSeenReference ||= content.includes(REFERENCE_MARK);
     try {
       ANSWERS[this.name] ??= `${this.name}Response`;
-      this.resolve(decode(ANSWERS[this.name], content) as never);
+      this.resolve(decode(ANSWERS[this.name], content, TASK_METHODS.has(this.name)) as never);
       this.channel.calls.delete(this);
     } catch {
       this.failed("INTERNAL", "the response cannot be read");

@@ -2,6 +2,7 @@
 // defaults of its absent fields. Integers are numbers, and so exact up to 2^53.
 
 import { FIELDS, type Messages } from "./schema";
+import { UNREAD_FIELDS } from "./unread";
 
 /** A message to be encoded, which may leave out any field. */
 export type Init<T> = T extends Uint8Array
@@ -43,6 +44,8 @@ export interface Field {
 export interface Type {
   name: string;
   byNumber: (Field | undefined)[];
+  /** Without the fields that no worker reads. */
+  byNumberInTask: (Field | undefined)[];
   byName: Map<string, Field>;
   defaults: Fields;
 }
@@ -54,13 +57,15 @@ const types = new Map<string, Type>();
 export function typeOf(name: string): Type {
   let type = types.get(name);
   if (type) return type;
-  type = { name, byNumber: [], byName: new Map(), defaults: {} };
+  type = { name, byNumber: [], byNumberInTask: [], byName: new Map(), defaults: {} };
   types.set(name, type);
+  const unread: string[] = UNREAD_FIELDS[name as keyof Messages] ?? [];
   for (const row of FIELDS[name].split(",").filter(Boolean)) {
     const [number, key, kindName, shapeName] = row.split(" ");
     const [kind, shape] = [Kind[kindName as "bool"] ?? Kind.message, Shape[shapeName as "one"]] as [Kind, Shape];
     const field: Field = { name: key, kind, shape, tag: +number * 8 + WIRES[kind], type: kind ? type : typeOf(kindName) };
     type.byNumber[+number] = field;
+    if (!unread.includes(key)) type.byNumberInTask[+number] = field;
     type.byName.set(key, field);
     const empty = shape === Shape.list ? [] : Object.create(shape === Shape.map ? null : field.type.defaults);
     type.defaults[key] = kind && !shape ? DEFAULTS[kind] : Object.freeze(empty);
@@ -75,7 +80,10 @@ export function has<T extends object>(message: T, field: keyof T): boolean {
 class Reader {
   at = 0;
 
-  constructor(readonly data: Buffer) {}
+  constructor(
+    readonly data: Buffer,
+    private readonly isTask: boolean,
+  ) {}
 
   varint(): number {
     const start = this.at;
@@ -111,11 +119,12 @@ class Reader {
 
   message(type: Type, end: number, former?: Fields): Fields {
     const message: Fields = former ?? Object.create(type.defaults);
+    const fields = this.isTask ? type.byNumberInTask : type.byNumber;
     // Fields usually come in order, and only the others can be repetitions.
     let highestTag = former ? Infinity : 0;
     while (this.at < end) {
       const tag = this.varint();
-      const field = type.byNumber[tag >>> 3];
+      const field = fields[tag >>> 3];
       const earlier = field && tag <= highestTag && has(message, field.name) ? message[field.name] : undefined;
       highestTag = Math.max(highestTag, tag);
       if (field?.tag === tag && field.shape === Shape.one) message[field.name] = this.value(field, earlier);
@@ -212,8 +221,8 @@ class Writer {
   }
 }
 
-export function decode<N extends keyof Messages>(name: N, data: Buffer): Messages[N] {
-  return new Reader(data).message(typeOf(name), data.length) as never;
+export function decode<N extends keyof Messages>(name: N, data: Buffer, isTask = false): Messages[N] {
+  return new Reader(data, isTask).message(typeOf(name), data.length) as never;
 }
 
 /** `further` has more fields of the same message, already encoded. */

@@ -31,6 +31,18 @@ final class BusyWaitTests: XCTestCase {
         }
     }
 
+    func test_onlyAQuickCallerKeepsTheLoopAwakeForItsWrites() {
+        let limit = BusyWait.callerMicrosecondsMax * 1_000
+        for (gap, staysAwake) in [(limit - 1, true), (limit, false)] {
+            var wait = afterShortWaits()
+            for _ in 0..<10 {
+                wait.didWait(for: gap, onOwnWork: false)
+                wait.didWait(for: 200_000)
+            }
+            XCTAssertEqual(wait.continues(since: 0, now: 0), staysAwake)
+        }
+    }
+
     func test_aLimitOfZeroTurnsItOff() {
         var wait = afterShortWaits(microsecondsMax: 0)
         XCTAssertFalse(wait.yield(since: 0) { 0 })

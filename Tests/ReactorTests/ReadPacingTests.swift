@@ -40,10 +40,10 @@ final class ReadPacingTests: LoopTestCase {
     func testOnlyALargeWriteOfTheLogSuspendsBusyWaiting() {
         let start = loop.clock.now
         loop.willWrite(entryCount: BusyWait.batchEntryCountMax - 1)
-        XCTAssertTrue(loop.workThreads.allowsBusyWaiting(at: start))
+        XCTAssertTrue(loop.busyWait.isAllowed(at: start))
         loop.willWrite(entryCount: BusyWait.batchEntryCountMax)
-        XCTAssertFalse(loop.workThreads.allowsBusyWaiting(at: start))
-        XCTAssertTrue(loop.workThreads.allowsBusyWaiting(at: loop.clock.now + .seconds(1)))
+        XCTAssertFalse(loop.busyWait.isAllowed(at: start))
+        XCTAssertTrue(loop.busyWait.isAllowed(at: loop.clock.now + .seconds(1)))
     }
 
     func testAPausedConnectionDeliversEverythingAndALargeAnswerEndsThePause() throws {

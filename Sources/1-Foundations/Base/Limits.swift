@@ -358,7 +358,7 @@ public struct ReactorLimits: Sendable {
     public var jobCountPerTurnMax = 1024
     /// Threads for files and what else would block the loop.
     public var workThreadCountMax = 16
-    /// For so long the loop and the threads for files look for more work before they sleep, while their waits are that short. It
+    /// For so long the loop stays awake for its own write, while such waits are that short and its callers are quick. It
     /// trades processor time for latency; 0 (`--no-busy-wait`) turns it off. It is always off under a CPU quota.
     public var busyWaitMicrosecondsMax: UInt64 = 500
     /// The longest pause between two reads from a worker that is far behind with its tasks. 0: requests are always read at once.

@@ -1,12 +1,12 @@
 import Glibc
 import RaftoralBase
 
-/// Decides whether a thread looks for what it expects instead of sleeping, because a wake-up takes as long as a fast disk's
-/// `fdatasync`. It does so only while waits are short, and while no other thread needs the core for long.
+/// Decides whether the loop stays awake while another thread writes for it, because a wake-up takes as long as a fast disk's
+/// `fdatasync`. It never does so for a caller or a peer, and the writing threads never do: docs/reference/performance.md has the gains.
 ///
-/// - On a virtual machine, the wake-ups of one write take longer than its `fdatasync`. A thread stays awake for up to
-///   500 µs, after 8 waits that were about as short. It yields its core between two looks: without that, three nodes on
-///   2 cores wrote at half the rate.
+/// - The loop stays awake for up to 500 µs, after 8 waits that were about as short. It yields its core between two looks:
+///   without that, three nodes on 2 cores wrote at half the rate.
+/// - A caller that takes longer than the node gains next to nothing, so a wait for such a caller counts as a long one.
 /// - A thread that yields to a busy process waits for its whole time slice. After two such losses, it sleeps at once
 ///   for 200 ms.
 /// - Staying awake only helps a caller that waits for each answer. So it stops for 50 ms after a write of 4 or more
@@ -14,6 +14,8 @@ import RaftoralBase
 struct BusyWait {
     /// Short waits after which a thread stays awake. The answers to the heartbeats of an idle cluster are fewer.
     static let shortWaitCountMin = 8
+    /// A longer wait for a caller or a peer shows that the node is lightly loaded.
+    static let callerMicrosecondsMax: UInt64 = 150
     /// A thread that loses its core for longer may have competitors. Asleep, it would have been preferred to them.
     static let yieldMicrosecondsMax: UInt64 = 1_000
     /// Two such losses within so many waits are no accident.
@@ -22,7 +24,7 @@ struct BusyWait {
     static let restMilliseconds: UInt64 = 200
     /// A write of so many log entries shows that callers share the wake-ups, and suspends busy waiting.
     static let batchEntryCountMax = 4
-    /// For so long no thread busy-waits after a sign that much work is in flight.
+    /// For so long the loop does not busy-wait after a sign that much work is in flight.
     static let suspensionMilliseconds: UInt64 = 50
 
     private let span: Nanoseconds
@@ -35,14 +37,21 @@ struct BusyWait {
 
     init(microsecondsMax: UInt64) { span = min(microsecondsMax, 1_000_000) * 1_000 }
 
+    func isAllowed(at now: Nanoseconds) -> Bool { now >= restEnd }
+
+    mutating func suspend(at now: Nanoseconds) {
+        restEnd = max(restEnd, now + .milliseconds(Self.suspensionMilliseconds))
+    }
+
     /// Whether the wait that began at `start` continues without sleep.
     func continues(since start: Nanoseconds, now: Nanoseconds) -> Bool {
-        shortCount >= Self.shortWaitCountMin && now >= restEnd && now - min(now, start) < span
+        shortCount >= Self.shortWaitCountMin && isAllowed(at: now) && now - min(now, start) < span
     }
 
     /// With or without sleep. The added half is for the wake-ups that staying awake would save.
-    mutating func didWait(for duration: Nanoseconds) {
-        let change = duration < span + span / 2 ? 1 : -Self.shortWaitCountMin
+    mutating func didWait(for duration: Nanoseconds, onOwnWork: Bool = true) {
+        let limit = onOwnWork ? span + span / 2 : Self.callerMicrosecondsMax * 1_000
+        let change = duration < limit ? 1 : -Self.shortWaitCountMin
         shortCount = min(max(0, shortCount + change), 2 * Self.shortWaitCountMin)
     }
 

@@ -2,7 +2,7 @@ import RaftoralBase
 
 extension EventLoop: LoadHints {
     package func willWrite(entryCount: Int) {
-        if entryCount >= BusyWait.batchEntryCountMax { suspendBusyWaiting() }
+        if entryCount >= BusyWait.batchEntryCountMax { busyWait.suspend(at: loopClock.now) }
     }
 
     package func senderDidCompleteTask(heldMilliseconds: Int64, totalMilliseconds: Int64) {
@@ -10,10 +10,6 @@ extension EventLoop: LoadHints {
         guard let pacer = readingConnection?.makePacer() else { return }
         pacer.backlog.record(
             heldMilliseconds: heldMilliseconds, totalMilliseconds: totalMilliseconds, now: loopClock.now)
-        if pacer.backlog.isBehind { suspendBusyWaiting() }
-    }
-
-    private func suspendBusyWaiting() {
-        workThreads.suspendBusyWaiting(until: loopClock.now + .milliseconds(BusyWait.suspensionMilliseconds))
+        if pacer.backlog.isBehind { busyWait.suspend(at: loopClock.now) }
     }
 }

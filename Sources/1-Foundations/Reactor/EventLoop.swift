@@ -40,7 +40,10 @@ public final class EventLoop: @unchecked Sendable {
     private var phase = Phase.open
     private var isStopping = false
     let mayBusyWait: Bool
-    private var busyWait: BusyWait
+    var busyWait: BusyWait
+    /// The items that other threads have, and whether there were any when the loop became idle.
+    private var openWorkCount = 0
+    private var awaitsOwnWork = false
     /// Since when no turn has had anything to do.
     private var idleSince: Nanoseconds?
     /// When the current poll began, if it only looks for work.
@@ -80,7 +83,7 @@ public final class EventLoop: @unchecked Sendable {
         let span = limits.busyWaitMicrosecondsMax == 0 || CPUQuota.isSetForProcess ? 0 : limits.busyWaitMicrosecondsMax
         mayBusyWait = span > 0
         busyWait = BusyWait(microsecondsMax: span)
-        workThreads = WorkThreads(countMax: limits.workThreadCountMax, busyWaitMicrosecondsMax: span)
+        workThreads = WorkThreads(countMax: limits.workThreadCountMax)
         resolverThreads = WorkThreads(countMax: limits.resolverThreadCountMax)
         stepThreads = StepThreads(countMax: limits.stepThreadCountMax)
         uvLoop = .allocate(capacity: 1)
@@ -227,6 +230,7 @@ public final class EventLoop: @unchecked Sendable {
     }
 
     func perform(_ item: WorkItem, on threads: WorkThreads) {
+        openWorkCount += 1
         threads.perform { [self] in
             item.body()
             post { inbox in inbox.endedWork.append(item) }
@@ -243,6 +247,7 @@ public final class EventLoop: @unchecked Sendable {
             defer { inbox = Inbox() }
             return inbox
         }
+        openWorkCount -= taken.endedWork.count
         for item in taken.endedWork { item.finish() }
         jobs.append(contentsOf: taken.jobs)
         if taken.isStopRequested {
@@ -269,9 +274,10 @@ public final class EventLoop: @unchecked Sendable {
 
     private func staysAwake() -> Bool {
         let now = uv_hrtime()
+        if idleSince == nil { awaitsOwnWork = openWorkCount > 0 }
         let start = idleSince ?? now
         idleSince = start
-        lookedAt = workThreads.allowsBusyWaiting(at: now) && busyWait.yield(since: start, clock: uv_hrtime) ? now : nil
+        lookedAt = openWorkCount > 0 && busyWait.yield(since: start, clock: uv_hrtime) ? now : nil
         return lookedAt != nil
     }
 
@@ -280,7 +286,7 @@ public final class EventLoop: @unchecked Sendable {
         if !hasWork {
             awakeIdleTime += now - (looked ?? now)
         } else if let start = idleSince.take() {
-            busyWait.didWait(for: loopClock.now - min(start, loopClock.now))
+            busyWait.didWait(for: loopClock.now - min(start, loopClock.now), onOwnWork: awaitsOwnWork)
         }
     }
 

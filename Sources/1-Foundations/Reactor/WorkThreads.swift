@@ -1,7 +1,6 @@
 import RaftoralCUV
 import Glibc
 import RaftoralBase
-import Synchronization
 
 /// Threads for what would block a loop, each started when all before it are busy.
 ///
@@ -11,11 +10,9 @@ import Synchronization
 /// `sched_yield` until it returns, which takes 4 ms and more on a busy machine. So the node has its own threads, and
 /// they wake the loop by an eventfd.
 final class WorkThreads: @unchecked Sendable {
-    // Unchecked, because all state is under `lock` or atomic.
+    // Unchecked, because all state is under `lock`.
     private let lock = Lock()
     private let countMax: Int
-    private let busyWaitMicrosecondsMax: UInt64
-    private let busyWaitResumesAt = Atomic<Nanoseconds>(0)
     private var waiting = Deque<Item>()
     private var threads: [WorkThread] = []
     private var idle: [WorkThread] = []
@@ -23,15 +20,9 @@ final class WorkThreads: @unchecked Sendable {
 
     typealias Item = @Sendable () -> Void
 
-    init(countMax: Int, busyWaitMicrosecondsMax: UInt64 = 0) {
-        (self.countMax, self.busyWaitMicrosecondsMax) = (countMax, busyWaitMicrosecondsMax)
-    }
+    init(countMax: Int) { self.countMax = countMax }
 
     var count: Int { lock.withLock { threads.count } }
-
-    func suspendBusyWaiting(until end: Nanoseconds) { busyWaitResumesAt.store(end, ordering: .relaxed) }
-
-    func allowsBusyWaiting(at now: Nanoseconds) -> Bool { now >= busyWaitResumesAt.load(ordering: .relaxed) }
 
     /// Dropped after the end.
     func perform(_ item: @escaping Item) {
@@ -69,7 +60,6 @@ final class WorkThreads: @unchecked Sendable {
 
     /// The life of a thread.
     fileprivate func serve(_ thread: WorkThread) {
-        var busyWait = BusyWait(microsecondsMax: busyWaitMicrosecondsMax)
         while true {
             lock.lock()
             if let item = waiting.popFirst() {
@@ -80,7 +70,7 @@ final class WorkThreads: @unchecked Sendable {
             } else {
                 idle.append(thread)
                 lock.unlock()
-                thread.waitForWake(&busyWait)
+                thread.waitForWake()
             }
         }
     }
@@ -120,14 +110,7 @@ private final class WorkThread: @unchecked Sendable {
 
     func wake() { sem_post(semaphore) }
 
-    func waitForWake(_ busyWait: inout BusyWait) {
-        let start = uv_hrtime()
-        defer { busyWait.didWait(for: uv_hrtime() - start) }
-        while owner.allowsBusyWaiting(at: start), busyWait.yield(since: start, clock: uv_hrtime) {
-            if sem_trywait(semaphore) == 0 { return }
-        }
-        _ = retrying { sem_wait(semaphore) }
-    }
+    func waitForWake() { _ = retrying { sem_wait(semaphore) } }
 
     func join() { pthread_join(handle, nil) }
 

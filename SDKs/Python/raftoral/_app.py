@@ -78,7 +78,8 @@ class Function(Generic[P, R_co]):
         """Returns the function with options for `start` or `Context.child`: `buy.options(id="order-7").start(order)`."""
         check_names(options, StartOptions)
         changed: Function[P, R_co] = object.__new__(Function)
-        changed.__dict__.update(self.__dict__, _options=self._options | options)
+        changed.__dict__ = self.__dict__.copy()
+        changed._options = self._options | options
         return changed
 
     async def start(self, /, *args: P.args, **kwargs: P.kwargs) -> Handle[R_co]:
@@ -124,8 +125,11 @@ class Function(Generic[P, R_co]):
 
     def _start_fields(self, key: str | None = None) -> dict[str, Any]:
         """What a start, a child and a schedule have in common."""
+        return {"workflow_type": {"name": self.name}, "task_queue": {"name": self._queue}, **self._optional_fields(key)}
+
+    def _optional_fields(self, key: str | None) -> dict[str, Any]:
         options = self._options
-        fields: dict[str, Any] = {"workflow_type": {"name": self.name}, "task_queue": {"name": self._queue}}
+        fields: dict[str, Any] = {}
         if "timeout" in options:
             fields["workflow_execution_timeout"] = duration(options["timeout"])
         if "priority" in options or "fairness_key" in options:

@@ -18,6 +18,7 @@ from .._wire.pool import Method, Request, Response
 from .._wire.readers import offload_readable
 from .._wire.references import OBJECT_BYTE_COUNT_MAX
 from .._wire.settings import Settings
+from .._wire.worker_limits import WorkerLimits
 
 # The deadline of a call that waits for a run. Proxies often end silent calls after a minute.
 WAIT_SECONDS = 45
@@ -57,8 +58,7 @@ class Client:
         self.settings, self.channel, self.process_id = settings, Channel(settings), os.getpid()
         self.identity = f"{os.getpid()}@{socket.gethostname()}"
         self.worker: LocalWorker | None = None
-        # Temporal's server does not tell its limits, so these are its defaults.
-        self.limits = pb.GetWorkerLimitsResponse(history_events=51_200, history_bytes=50 << 20, payload_bytes=2 << 20)
+        self.limits = WorkerLimits()
         self.is_raftoral = False
         # Until then, `limits` and `is_raftoral` say nothing about the server.
         self.is_ready = not settings.is_lazy
@@ -92,7 +92,7 @@ class Client:
     async def learn_limits(self, patience: float = 0) -> CallError | None:
         request = pb.GetWorkerLimitsRequest(namespace=self.settings.namespace)
         try:
-            self.limits = await self.channel.exchange(pb.GetWorkerLimits, request, 3, patience)
+            self.limits = WorkerLimits.of(await self.channel.exchange(pb.GetWorkerLimits, request, 3, patience))
         except CallError as error:
             self.relearn_at = self.channel.loop.time() + RELEARN_SECONDS
             if error.code == "UNIMPLEMENTED" and not self.is_raftoral:
@@ -143,14 +143,19 @@ class Client:
     async def call(self, method: Method[Request, Response], request: Request, is_wait: bool = False) -> Response:
         """One call in the client's namespace, through the codec. It leaves `request` as it is."""
         self.check_caller()
-        await self.ready()
+        if not self.is_ready:
+            await self.ready()
         if not self.is_raftoral and self.channel.loop.time() >= self.relearn_at:
             self.relearn_at = float("inf")
             self.channel.spawn(self.learn_limits())
-        names: dict[str, Any] = {"namespace": self.settings.namespace}
-        (whole := method.request(**names)).MergeFrom(request)
-        await self.channel.encode(whole)
-        answer = await self.channel.decode(await self.channel.exchange(method, whole, WAIT_SECONDS if is_wait else 15, None, is_wait))
+        whole = request
+        if self.settings.codec or self.settings.store or not getattr(request, "namespace", ""):
+            names: dict[str, Any] = {"namespace": self.settings.namespace}
+            (whole := method.request(**names)).MergeFrom(request)
+            await self.channel.encode(whole)
+        answer = await self.channel.exchange(method, whole, WAIT_SECONDS if is_wait else 15, None, is_wait)
+        if self.settings.codec:
+            await self.channel.decode(answer)
         if self.channel.has_seen_reference:
             try:
                 for outcome in _outcomes(request, answer):

@@ -8,6 +8,8 @@ from typing import Any, Generic, TypeVar, cast
 from .._errors import CallError, RunFailed, UsageError
 from .._wire import schema as pb
 from .._wire.failures import ending, error_of
+from .._wire.messages import random_uuid
+from .._wire.rules import UNKNOWN
 from .answers import Pause
 from .client import Client
 from .descriptions import RunDescription, describe
@@ -119,10 +121,13 @@ class Handle(Generic[R_co]):
 
     async def signal(self, name: str, value: object = None) -> None:
         """Sends a signal, and returns once it is stored. The run buffers it until `Context.receive` takes it."""
-        packed = self._rules.pack_all([value], f"the signal {name}")
-        request = pb.SignalWorkflowExecutionRequest(signal_name=name, input=packed, request_id=str(uuid.uuid4()), **self._names())
+        request = pb.SignalWorkflowExecutionRequest(signal_name=name, request_id=random_uuid())
+        self._rules.put(value, request.input.payloads.add(), UNKNOWN, f"the signal {name}")
+        client = self._client
+        request.workflow_execution.workflow_id = self.id
+        request.namespace, request.identity = client.settings.namespace, client.identity
         with Write(f"the signal '{name}' to", self.id, CHECK_FIRST):
-            await self._client.call(pb.SignalWorkflowExecution, request)
+            await client.call(pb.SignalWorkflowExecution, request)
 
     async def cancel(self) -> None:
         """Requests cancellation. This raises `CancelledError` in the function, which can then compensate."""

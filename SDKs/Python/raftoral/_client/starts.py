@@ -1,15 +1,15 @@
 """Starts of runs."""
 
+import functools
 import os
-import uuid
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from .._errors import CallError
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import TRACE_HEADER
-from .._wire.messages import duration
+from .._wire.messages import duration, random_uuid
 from .._wire.names import FORMAT_HEADER
 from .._wire.rules import has_notes
 from .client import Client
@@ -19,6 +19,7 @@ from .runs import find_run
 from .writes import CHECK_FIRST, REPEAT_WITH_ID, Write
 
 _ID_REMEDY = "choose another id, such as one that begins with the function's name"
+_Request = pb.StartWorkflowExecutionRequest | pb.SignalWithStartWorkflowExecutionRequest
 
 
 class Input(NamedTuple):
@@ -31,41 +32,57 @@ def pack_input(function: Target, args: Sequence[object], kwargs: dict[str, Any])
     return Input(arguments, function._key_of(args, kwargs))
 
 
-def _write_header(client: Client, function: Target, header: pb.Header, *contents: pb.Payloads) -> None:
+def _write_header(client: Client, function: Target, request: _Request, *contents: pb.Payloads) -> None:
     if is_own(function) and (function._app._is_strict or client.settings.store or any(map(has_notes, contents))):
-        values.put(None, header.fields[FORMAT_HEADER])
+        values.put(None, request.header.fields[FORMAT_HEADER])
     if client.settings.is_tracing:
         from opentelemetry import propagate
 
         carrier: dict[str, str] = {}
         propagate.inject(carrier)
         if carrier:
-            values.put(carrier, header.fields[TRACE_HEADER])
+            values.put(carrier, request.header.fields[TRACE_HEADER])
+
+
+@functools.lru_cache(maxsize=1_000)
+def _constant_fields(kind: Callable[..., _Request], namespace: str, identity: str, name: str, queue: str, lease: float, reuses: bool) -> bytes:
+    policy = pb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE if reuses else pb.WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE
+    return kind(
+        namespace=namespace, identity=identity, workflow_type={"name": name}, task_queue={"name": queue},
+        workflow_task_timeout=duration(lease), workflow_id_reuse_policy=policy,
+        workflow_id_conflict_policy=pb.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING,
+    ).SerializeToString()  # fmt: skip
+
+
+def _request(client: Client, function: Target, packed: Input) -> _Request:
+    options = function._options
+    kind = pb.SignalWithStartWorkflowExecutionRequest if "signal" in options else pb.StartWorkflowExecutionRequest
+    fields = function._optional_fields(packed.key)
+    if "delay" in options:
+        fields["workflow_start_delay"] = duration(options["delay"])
+    workflow_id = options["id"] if "id" in options else f"{function.name}-{random_uuid()}"
+    request = kind(workflow_id=workflow_id, request_id=os.urandom(16).hex(), input=packed.arguments, **fields)
+    names = client.settings.namespace, client.identity, function.name, function._queue
+    request.MergeFromString(_constant_fields(kind, *names, function._app._lease, bool(options.get("reuse"))))
+    return request
 
 
 async def start(client: Client, function: Target, packed: Input) -> Handle[Any]:
     client.check_caller()
-    await client.ready()
-    await function._app._limits.declare(client)
-    arguments, key = packed
+    if not client.is_ready:
+        await client.ready()
+    if function._app._limits.settings:
+        await function._app._limits.declare(client)
     options, worker = function._options, client.worker
-    policy = pb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE if options.get("reuse") else pb.WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE
-    fields: dict[str, Any] = dict(
-        function._start_fields(key), workflow_id=options["id"] if "id" in options else f"{function.name}-{uuid.uuid4()}",
-        namespace=client.settings.namespace, input=arguments, identity=client.identity, request_id=os.urandom(16).hex(),
-        workflow_task_timeout=duration(function._app._lease), workflow_id_reuse_policy=policy,
-        workflow_id_conflict_policy=pb.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING,
-        workflow_start_delay=duration(options["delay"]) if "delay" in options else None,
-    )  # fmt: skip
-    if "signal" in options:
-        return await _start_with_signal(client, function, pb.SignalWithStartWorkflowExecutionRequest(**fields))
-    request = pb.StartWorkflowExecutionRequest(**fields)
+    request = _request(client, function, packed)
+    if isinstance(request, pb.SignalWithStartWorkflowExecutionRequest):
+        return await _start_with_signal(client, function, request)
     if worker and "delay" not in options and is_own(function) and worker.takes_start(function):
         request.request_eager_execution = True
-    _write_header(client, function, request.header, arguments)
+    _write_header(client, function, request, packed.arguments)
     with Write("the start of", request.workflow_id, CHECK_FIRST if options.get("reuse") else REPEAT_WITH_ID) as write:
         try:
-            encoded = await client.channel.encode(request)
+            encoded = await client.channel.encode(request) if client.settings.codec or client.settings.store else request
             sent = client.channel.loop.time()
             answer = await client.channel.exchange(pb.StartWorkflowExecution, encoded)
         except CallError as error:
@@ -92,7 +109,7 @@ async def _start_with_signal(client: Client, function: Target, request: pb.Signa
     options = function._options
     request.signal_name, value = options["signal"]
     request.signal_input.CopyFrom(rules_of(function).pack_all([value], f"the signal {request.signal_name}"))
-    _write_header(client, function, request.header, request.input, request.signal_input)
+    _write_header(client, function, request, request.input, request.signal_input)
     # The server gives the signal to whichever run has the id, so the check comes first.
     known = await find_run(client, request.workflow_id) if "id" in options else None
     if known and not (options.get("reuse") and known.HasField("close_time")):

@@ -16,13 +16,17 @@ from .state import RunState
 
 def put(rules: Rules, value: object, payload: pb.Payload, hint: Any, what: str) -> None:
     """Notes if the result does not fit the hint of the code that has made it."""
-    rules.put(value, payload, hint, what)
+    noted = rules.put(value, payload, hint, what)
     # The writer has already read a value that is exact or needs no notes.
-    if rules is FORMAT_2 and (noted := payload.metadata.get(values.NOTES_KEY)) and b'"hint":"exact"' not in noted:
+    if noted and rules is FORMAT_2 and b'"hint":"exact"' not in noted:
         try:
             rules.take(payload, hint, what, is_own=True)
         except UsageError:
             payload.metadata[values.NOTES_KEY] = values.to_json(json.loads(noted) | {"unfit": True})
+
+
+def _pin_key(operation_id: str) -> str:
+    return f"unfit {operation_id}"
 
 
 def _never_fitted(result: pb.Payloads) -> bool:
@@ -43,7 +47,7 @@ def _catchable(error: Exception, result: pb.Payloads, hint: Any) -> Exception | 
 
 def read(run: RunState, operation_id: str, result: pb.Payloads, hint: Any, child: str = "", is_remote: bool = False) -> Any:
     """`child` is the name of a child's function. A remote one does not know the hint, so its first reader judges it."""
-    pinned = run.pinned(key := f"unfit {operation_id}")
+    pinned = run.pinned(_pin_key(operation_id)) if run.pins else None
     try:
         if child:
             value = run.rules.unpack(result, hint, f"the result of {child}", run, operation_id)
@@ -58,7 +62,7 @@ def read(run: RunState, operation_id: str, result: pb.Payloads, hint: Any, child
         if pinned is None and not is_new or (caught := _catchable(error, result, hint)) is None:
             run.stall(error)
         if pinned is None:
-            run.pin(key, pinned := values.pack(type(caught).__name__).payloads[0])
+            run.pin(_pin_key(operation_id), pinned := values.pack(type(caught).__name__).payloads[0])
         if values.take(pinned) == type(caught).__name__:
             raise caught from None
     run.refuse(

@@ -58,7 +58,8 @@ class Call:
     def __init__(
         self, channel: "Channel", method: Method[Any, Any], data: bytes, answered: Answered[Any], timeout: float, patience: float
     ) -> None:
-        self.channel, self.method, self.data, self.answered = channel, method, data, answered
+        self.channel, self.answered = channel, answered
+        self.method, self.data = method, data
         self.timeout, self.patience = timeout, patience
 
     def attempt(self) -> None:

@@ -14,21 +14,26 @@ TICK_SECONDS = 0.25
 # A ping waits behind uploads as long as a receipt does. It is given up to this much time for that.
 _PONG_DELAY_SECONDS_MAX = 10
 PREFIX = struct.Struct(">BI")
+_NO_FIELDS: dict[bytes, bytes] = {}
 
 
 class Stream:
     __slots__ = ("byte_count", "deadline", "done", "fields", "id", "path", "pieces", "rest", "timeout", "used")
 
-    def __init__(self, path: str, request: bytes, timeout: float, deadline: float, done: Done) -> None:
-        self.path, self.timeout, self.deadline, self.done = path, timeout, deadline, done
-        self.rest: bytes | memoryview = PREFIX.pack(0, len(request)) + request
+    def __init__(self, path: str, rest: bytes, timeout: float, deadline: float, done: Done) -> None:
+        self.path, self.done = path, done
+        self.timeout, self.deadline = timeout, deadline
+        self.rest: bytes | memoryview = rest
         # It has no id until it begins. `used` is the part of its window that the server has not given back.
         self.id = self.used = self.byte_count = 0
-        self.fields: dict[bytes, bytes] = {}
+        self.fields: dict[bytes, bytes] = _NO_FIELDS
         self.pieces: list[bytes] = []
 
 
 class Connection(asyncio.Protocol, abc.ABC):
+    # A link has more attributes than the 30 that Python keeps without a dictionary.
+    __slots__ = "age", "calls", "is_closed", "is_open", "is_ready", "loop", "next_id", "peers", "stream_window", "transport", "window"
+
     def __init__(self, peers: Peers, turn: int, delay: float) -> None:
         self.peers, self.loop = peers, asyncio.get_running_loop()
         self.address, self.authority = authority(*peers.name(turn)), peers.authority(turn)
@@ -127,7 +132,7 @@ class Connection(asyncio.Protocol, abc.ABC):
         return self.is_open and len(self.calls) < self.peers.stream_count_max
 
     def call(self, path: str, request: bytes, timeout: float, done: Done) -> object:
-        call = Stream(path, request, timeout, self.age + timeout + TICK_SECONDS, done)
+        call = Stream(path, PREFIX.pack(0, len(request)) + request, timeout, self.age + timeout + TICK_SECONDS, done)
         self.calls[call] = None
         if self.next_id + 2 * len(self.calls) > STREAM_ID_MAX:
             self.is_open = False

@@ -13,6 +13,7 @@ from .._errors import log
 from .connection import PREFIX, STREAM_ID_MAX, TICK_SECONDS, Connection, Stream
 from .link import ANSWER_BYTE_COUNT_MAX, USER_AGENT, Done, Peers
 from .statuses import GRPC_CODES, HTTP_CODES, RESET_CODES
+from .uplink import SMALL_BYTE_COUNT_MAX
 
 DATA, HEADERS, RESET, SETTINGS, PUSH, PING, GOAWAY, WINDOW, CONTINUATION = 0, 1, 3, 4, 5, 6, 7, 8, 9
 END_STREAM, ACK, END_HEADERS, PADDED, PRIORITY = 1, 1, 4, 8, 32
@@ -31,7 +32,8 @@ _CACHED_BLOCK_COUNT = 100
 # A longer token gets Huffman's code, because proxies limit a header's encoded size. Plain text is faster to read.
 _PLAIN_BYTE_COUNT_MAX = 1 << 10
 _HEAD, _WORD = struct.Struct(">IBI"), struct.Struct(">I")
-_HEAD_BYTE_COUNT = _HEAD.size
+_HEAD_BYTE_COUNT, _PREFIX_BYTE_COUNT = _HEAD.size, PREFIX.size
+_HEAD_AND_PREFIX = struct.Struct(">IBIBI")
 _Ending = tuple[Done, str, bytes]
 
 
@@ -65,6 +67,26 @@ class HTTP2Link(Connection):
         self.close(f"the connection is lost{f' ({error})' if error else ''}{self.farewell}{advice}")
 
     # Requests
+
+    def call(self, path: str, request: bytes, timeout: float, done: Done) -> object:
+        """Most requests leave at once, as one frame of known headers and one of data."""
+        length, stream = len(request), self.next_id
+        size = _PREFIX_BYTE_COUNT + length
+        head = self.heads.get((path, timeout, self.peers.token))
+        fits = length <= SMALL_BYTE_COUNT_MAX and size <= self.window and size <= self.stream_window
+        # Only a ready link knows headers. The general path sees to the last stream ids.
+        if not (head and fits) or len(head) > FRAME_BYTE_COUNT_MAX or stream > STREAM_ID_MAX // 2:
+            return super().call(path, request, timeout, done)
+        call = self.streams[stream] = Stream(path, b"", timeout, self.age + timeout + TICK_SECONDS, done)
+        call.id, call.used = stream, size
+        self.calls[call] = None
+        self.next_id = stream + 2
+        self.window -= size
+        headers = _HEAD.pack(len(head) << 8 | HEADERS, END_HEADERS, stream)
+        self.write(b"".join((headers, head, _HEAD_AND_PREFIX.pack(size << 8 | DATA, END_STREAM, stream, 0, length), request)))
+        if len(self.output) >= _BATCH_PIECE_COUNT:
+            self.flush()
+        return call
 
     def send(self, call: Stream, byte_count: int) -> int:
         rest = call.rest
@@ -249,8 +271,8 @@ class HTTP2Link(Connection):
         if status != b"0":
             return call.done, GRPC_CODES.get(status, "UNKNOWN"), unquote_to_bytes(call.fields.get(b"grpc-message", b""))
         data = b"".join(call.pieces)
-        message = data[PREFIX.size :]
-        if not data.startswith(PREFIX.pack(0, len(message))):
+        message = data[_PREFIX_BYTE_COUNT:]
+        if data[:_PREFIX_BYTE_COUNT] != PREFIX.pack(0, len(message)):
             return call.done, "INTERNAL", b"the response is not one whole, uncompressed message"
         return call.done, "OK", message
 

@@ -1,5 +1,6 @@
-"""Builds durations and commands."""
+"""Builds durations, commands and encoded fields."""
 
+import os
 from datetime import timedelta
 from typing import Any, TypeAlias
 
@@ -17,6 +18,27 @@ def duration(span: Duration) -> dict[str, int]:
     """The fields of a `google.protobuf.Duration`. Servers refuse much more than a century."""
     whole, nanos = divmod(round(min(seconds(span), 100 * 365 * 86_400) * 1e9), 10**9)
     return {"seconds": whole, "nanos": nanos}
+
+
+def field(number: int, data: bytes) -> bytes:
+    """An encoded field of bytes, text or a message ("Encoding" in protobuf's guide). Joined fields are a message."""
+    size = len(data)
+    if number > 15 or size >= 1 << 14:
+        return _varint(number << 3 | 2) + _varint(size) + data
+    if size < 128:
+        return b"%c%c%b" % (number << 3 | 2, size, data)
+    return b"%c%c%c%b" % (number << 3 | 2, size & 127 | 128, size >> 7, data)
+
+
+def _varint(number: int) -> bytes:
+    return b"%c" % number if number < 128 else b"%c%b" % (number & 127 | 128, _varint(number >> 7))
+
+
+def random_uuid() -> str:
+    """Like `str(uuid.uuid4())`, without the cost of its object (RFC 9562 §5.4)."""
+    data = os.urandom(16)
+    text = data.hex()
+    return f"{text[:8]}-{text[8:12]}-4{text[13:16]}-{'89ab'[data[8] >> 6]}{text[17:20]}-{text[20:]}"
 
 
 def command(kind: str, /, **attributes: object) -> pb.Command:

@@ -19,8 +19,9 @@ POLL_METHODS = {"PollWorkflowTaskQueue", "PollActivityTaskQueue"}
 
 
 class Pace:
-    peak = 0
-    noted = 0.0
+    def __init__(self) -> None:
+        self.peak = 0
+        self.noted = 0.0
 
     def seconds(self, now: float) -> int:
         """The least time that a call gets."""

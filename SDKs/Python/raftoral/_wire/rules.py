@@ -89,11 +89,12 @@ class Rules:
         _readable(hint, f"the result of {getattr(function, '__name__', None) or unwrapped(function).__name__}")
         return hint
 
-    def put(self, value: object, payload: pb.Payload, hint: Any, what: str) -> None:
-        """Raises `Unstorable`."""
+    def put(self, value: object, payload: pb.Payload, hint: Any, what: str) -> bytes:
+        """Returns the notes that it has stored with the value. Raises `Unstorable`."""
         is_atom = type(value) in ATOMS and (hint is type(value) or hint is Any or hint is UNKNOWN)
         if is_atom or value is None or self.format == 1 or isinstance(value, bytes):
-            return values.put(value, payload)
+            values.put(value, payload)
+            return b""
         declared = None if hint is UNKNOWN else ANY if hint is None or hint is type(None) else hint_of(hint)
         try:
             stored = notes.write(value, declared, self.is_strict)
@@ -106,6 +107,7 @@ class Rules:
         values.put_json(stored.data, payload)
         if stored.notes:
             payload.metadata[NOTES_KEY] = stored.notes
+        return stored.notes
 
     def pack(self, value: object, hint: Any, what: str) -> pb.Payloads:
         self.put(value, (packed := pb.Payloads()).payloads.add(), hint, what)
@@ -229,7 +231,7 @@ class Rules:
     def unpack_arguments(
         self, parameters: Parameters, packed: pb.Payloads, what: str, pins: Pins | None = None, key: str = ""
     ) -> list[Any]:
-        payloads = packed.payloads
+        payloads = packed.payloads[:]
         if len(payloads) != len(parameters.positional) or parameters.has_names:
             parameters.signature.bind(*payloads)
         return [self.take(one, parameters.hint(index), what, pins, f"{key} {index}", True) for index, one in enumerate(payloads)]
@@ -238,7 +240,7 @@ class Rules:
         self, parameters: Parameters, packed: pb.Payloads, what: str, pins: Pins | None = None, key: str = ""
     ) -> tuple[list[Any], dict[str, Any]]:
         """The input of a function. Other clients cannot name arguments, so their further ones fill the keyword-only parameters."""
-        payloads = list(packed.payloads)
+        payloads = packed.payloads[:]
         if payloads and payloads[-1].metadata.get("encoding") == values.KEYWORDS_ENCODING:
             names = values.from_json(payloads.pop().data)
         elif parameters.keywords and not any(one.kind is one.VAR_POSITIONAL for one in parameters.positional):
@@ -256,7 +258,7 @@ FORMAT_1, FORMAT_2, STRICT = Rules(1, False), Rules(2, False), Rules(2, True)
 
 
 def has_notes(packed: pb.Payloads) -> bool:
-    return any(NOTES_KEY in payload.metadata for payload in packed.payloads)
+    return any(NOTES_KEY in payload.metadata for payload in packed.payloads[:])
 
 
 def digest(

@@ -9,6 +9,7 @@ from typing import Any
 
 from ..._errors import Mismatch
 from ..._wire import schema as pb
+from ..._wire.worker_limits import WorkerLimits
 from ..._wire import values
 from ..._wire.flow_keys import key_attribute
 from ..._wire.messages import duration
@@ -35,7 +36,7 @@ _REMOTE_SHARE_MAX = 0.8
 BUNDLE_BYTE_COUNT_MAX = 512 << 10
 # A batch begins no further item once its results have this size.
 RESULT_BYTE_COUNT_MAX = 4 << 20
-_USUAL_LIMITS = pb.GetWorkerLimitsResponse(history_events=51_200, history_bytes=50 << 20, payload_bytes=2 << 20)
+_USUAL_LIMITS = WorkerLimits()
 
 
 @dataclasses.dataclass
@@ -49,7 +50,7 @@ class Plan:
     record: dict[str, Any]
 
 
-def limits_of(run: Run) -> pb.GetWorkerLimitsResponse:
+def limits_of(run: Run) -> WorkerLimits:
     """The replay of an export has no client."""
     return client.limits if (client := getattr(run.host, "client", None)) else _USUAL_LIMITS
 

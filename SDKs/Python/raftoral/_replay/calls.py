@@ -57,7 +57,7 @@ class Calls:
             owners = self._saga.lineage() if self._saga else task.current_scopes()
             if task.undos[0].saga not in owners:
                 task.drop_undos()
-        return self._step(body, args, kwargs, task.take_undo(), contextvars.copy_context())
+        return self._step(body, args, kwargs, task.take_undo() if task.undos else None, contextvars.copy_context())
 
     async def _never(self) -> None:
         """Stops code that has survived its eviction by catching everything. After an error it would try again forever."""
@@ -73,8 +73,7 @@ class Calls:
         name, hint = self._name or step_name(run, body), run.convert(run.rules.result_hint, body, args, kwargs)
         saga = self._saga.admit(name) if self._saga else None
         operation_id, has_key = step_id(run, name, self._name is not None)
-        step = Step(run, operation_id, name)
-        step.take_call((body, args, kwargs))
+        step = Step(run, operation_id, name, (body, args, kwargs))
         step.options, step.has_key = self._options, has_key
         step.hint = hint
         step.variables = variables

@@ -100,8 +100,15 @@ def _feed(run: Run, events: Sequence[pb.HistoryEvent]) -> None:
     run.is_replaying = False
 
 
+def has_unsent_records(run: Run) -> bool:
+    draws, signals = run.used_draws, run.used_signals
+    return bool(draws and (draws.unsent or draws.is_dropped_unsent) or signals and signals.unsent)
+
+
 def seen_marker(run: Run, held_count: int) -> pb.Command | None:
     """`held_count` is the number of operations that a limit keeps from this workflow task."""
+    if not held_count and not has_unsent_records(run):
+        return None
     seen: dict[str, Any] = {}
     run.draws.write_unsent(seen)
     if run.signals.unsent:

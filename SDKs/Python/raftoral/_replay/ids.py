@@ -44,7 +44,11 @@ class StepIDs:
         is_certain = is_chosen or not (task.reads_queue or task.parent and self.has_twin(task, loop))
         if former and is_certain:
             is_certain = former.is_certain and (former.moment == loop.moment or self.follows(former, task))
-        use = self.last[name] = _Use(former.number + 1 if former else 1, task, loop.moment, is_certain)
+        if use := former:
+            use.number += 1
+            use.task, use.moment, use.is_certain = task, loop.moment, is_certain
+        else:
+            use = self.last[name] = _Use(1, task, loop.moment, is_certain)
         return well_formed(f"{name}#{use.number}"), is_certain
 
     @staticmethod

@@ -49,9 +49,9 @@ def canceller(caller: FrameType) -> Literal["asyncio", "anyio"] | None:
     return "asyncio" if name in _SELF_CANCELLERS else "anyio" if name == _ANYIO_DELIVERY else None
 
 
-def repeats_cancellation(callback: object) -> bool:
+def repeats_cancellation(callback: MethodType) -> bool:
     """A cancelled scope of anyio schedules this callback again and again, until all its tasks have left it."""
-    return type(callback) is MethodType and getattr(callback, "__qualname__", "") == _ANYIO_DELIVERY
+    return getattr(callback.__func__, "__qualname__", "") == _ANYIO_DELIVERY
 
 
 def begins_thread(caller: FrameType) -> bool:

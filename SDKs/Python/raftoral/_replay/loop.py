@@ -8,7 +8,7 @@ import itertools
 import threading
 import zlib
 from collections.abc import Callable
-from types import FrameType
+from types import FrameType, MethodType
 from typing import Any, NoReturn
 
 from .._errors import UsageError
@@ -47,15 +47,14 @@ def current_task(loop: "RunLoop") -> "Task":
 class Task(asyncio.Task[Any]):
     """It hashes by its order of creation, so the sets of `asyncio.wait` have the same order in every replay."""
 
+    __slots__ = "born", "code", "group_host", "has_raced", "parent", "reads_queue", "scopes", "serial", "undos"
     is_unwanted = False
     # It has worked for a saga within which it does not run.
     is_shared = False
-    # The task that has opened its group, and waits for it.
-    group_host: object = None
     # The scopes that are around all code that has awaited it.
     waiter_scopes: set[object] | None = None
 
-    def __init__(self, coroutine: Any, loop: "RunLoop", **options: Any) -> None:
+    def __init__(self, coroutine: Any, loop: "RunLoop", name: str | None, context: contextvars.Context | None) -> None:
         parent: Any = asyncio.current_task(loop) if loop.tasks else None
         self.serial, self.born = next(loop.serials), loop.moment
         self.code = getattr(coroutine, "cr_code", None)
@@ -66,9 +65,11 @@ class Task(asyncio.Task[Any]):
         self.reads_queue: bool = bool(parent and parent.reads_queue)
         # The compensations that wait for the step which they undo.
         self.undos: list[Any] = []
-        if parent:
+        # The task that has opened its group, and waits for it.
+        self.group_host: object = None
+        if parent and parent.undos:
             parent.drop_undos()
-        super().__init__(coroutine, loop=loop, **options)
+        super().__init__(coroutine, loop=loop, name=name, context=context)
 
     def current_scopes(self) -> tuple[object, ...]:
         """Those around the code that it is running. The frame of a suspended generator has no caller."""
@@ -214,8 +215,9 @@ class RunLoop(_FixedLoop):
                     waiter.set_result(None)
             if not ready:
                 return
-            callback_count += len(ready)
-            for _ in range(len(ready)):
+            callback_count += (due_count := len(ready))
+            while due_count:
+                due_count -= 1
                 try:
                     if not (handle := ready.popleft()).is_cancelled:
                         handle.context.run(handle.callback, *handle.args)
@@ -290,7 +292,7 @@ class RunLoop(_FixedLoop):
             self.refuse("as_completed begins bare coroutines in a random order: give it tasks from asyncio.create_task")
         if self.is_read_only:
             self.check_access()
-        task = Task(coroutine, self, name=name, context=context)
+        task = Task(coroutine, self, name, context)
         self.tasks[task] = None
         self.task_counts[task.code] = self.task_counts.get(task.code, 0) + 1
         # This callback is neither a waiter nor a group.
@@ -313,7 +315,7 @@ class RunLoop(_FixedLoop):
         handle = Handle(callback, args, context)
         if self.feeder != threading.get_ident():
             self.check_waker()
-        if internals.repeats_cancellation(callback):
+        if type(callback) is MethodType and internals.repeats_cancellation(callback):
             self.use_cancel_scopes().repeat(callback, handle)
         else:
             self.ready.append(handle)

@@ -100,26 +100,30 @@ class Activity(Operation):
 class Step(Activity):
     """Its input is a random ticket, by which a worker knows that its closure is of the same history as the task."""
 
-    __slots__ = "call", "needs_thread", "variables"
+    __slots__ = (
+        "call", "compensation", "digest", "has_key", "has_other_arguments", "hint", "is_clock", "is_eager", "needs_thread",
+        "ticket", "variables",
+    )  # fmt: skip
     call: Call
     needs_thread: bool
     # The context variables of the code that has called it.
     variables: contextvars.Context
-    hint: Any = Any
-    ticket = digest = b""
-    has_key = True
-    compensation: "Compensation | None" = None
-    is_eager = is_clock = False
-    # Its ticket has another digest, so its result must tell with which arguments it has acted.
-    has_other_arguments = False
     # Of a bound step, also if it was cancelled too late.
     stored_result: pb.Payloads | None = None
 
-    def take_call(self, call: Call) -> None:
-        """The digest is taken at once, because the arguments may change later."""
+    def __init__(self, run: RunState, step_id: str, name: str, call: Call) -> None:
+        Activity.__init__(self, run, step_id, name)
+        self.hint: Any = Any
+        self.ticket = self.digest = b""
+        self.has_key = True
+        self.compensation: Compensation | None = None
+        self.is_eager = self.is_clock = False
+        # Its ticket has another digest, so its result must tell with which arguments it has acted.
+        self.has_other_arguments = False
         self.set_call(call)
-        if self.run.rules.is_strict:
-            self.digest = digest_of(self.run.original_id + self.name, *call)
+        # The digest is taken at once, because the arguments may change later.
+        if run.rules.is_strict:
+            self.digest = digest_of(run.original_id + name, *call)
 
     def set_call(self, call: Call) -> None:
         self.call, body = call, call[0]
@@ -142,7 +146,7 @@ class Step(Activity):
     def end(self, result: pb.Payloads | None = None, error: BaseException | None = None) -> None:
         if self.is_bound:
             self.stored_result = result
-        super().end(result, error)
+        Activity.end(self, result, error)
 
     def write(self, completion: pb.RespondWorkflowTaskCompletedRequest) -> None:
         attributes = self.describe(completion, self.run.host.lease, self.is_bound or self.run.rules.format > 1)

@@ -42,7 +42,10 @@ class ContinueAsNew(BaseException):
 
 
 class Run(RunState):
-    __slots__ = "attributes", "draws", "event", "generators", "patches", "queries", "sagas", "signals", "step_ids", "updates"
+    __slots__ = (
+        "attributes", "event", "generators", "lost_wakeups", "message_id", "order", "queries", "read_id", "sagas", "step_ids",
+        "used_draws", "used_patches", "used_signals", "used_updates",
+    )  # fmt: skip
     # The last one that has woken the code. Of a forecast one, the server tells only the time in milliseconds.
     event: pb.HistoryEvent | int
     latest_time = 0.0
@@ -52,10 +55,6 @@ class Run(RunState):
     # Whether release 0.5 may have run with its keys. Its format cannot tell, because a reset may change that.
     may_have_old_keys = True
     is_cancel_requested = False
-    # The last event that it has read, apart from those of a workflow task that the server may discard.
-    read_id = 0
-    # The last event that has brought a signal or an update.
-    message_id = 0
     # Its last events are a forecast, which the server has yet to confirm.
     is_assuming = has_read_clock = False
     # In this workflow task, the code has read something that no forecast has.
@@ -68,25 +67,50 @@ class Run(RunState):
     # A worker has reported a wake-up from outside, and no event has woken the code since then.
     was_woken_from_outside = False
     wakeup_count = 0
-    lost_wakeups: LostWakeups | None = None
-    # Only a strict run has it, once it has something to compare.
-    order: Order | None = None
     result_hint: Any = Any
     report_wakeup: Callable[["Run", Wakeup], object] | None = None
 
     def __init__(self, host: Host, workflow_id: str) -> None:
         super().__init__(host, workflow_id)
         self.step_ids = StepIDs()
-        self.updates = Updates(self)
+        # The last event that it has read, apart from those of a workflow task that the server may discard.
+        self.read_id = 0
+        # The last event that has brought a signal or an update.
+        self.message_id = 0
+        self.lost_wakeups: LostWakeups | None = None
+        # Only a strict run has it, once it has something to compare.
+        self.order: Order | None = None
         self.generators = Generators(self)
-        self.signals = Signals()
-        self.draws = Draws()
+        # Most runs need none of these parts, so their properties create them.
+        self.used_draws: Draws | None = None
+        self.used_patches: Patches | None = None
+        self.used_signals: Signals | None = None
+        self.used_updates: Updates | None = None
         self.queries: dict[str, tuple[Callable[..., Any], contextvars.Context]] = {}
-        self.patches = Patches()
         # Those whose block or compensations have not ended, with their tasks.
         self.sagas: dict[object, Task] = {}
         # The search attributes that the next run inherits.
         self.attributes: dict[str, pb.Payload] = {}
+
+    @property
+    def draws(self) -> Draws:
+        self.used_draws = self.used_draws or Draws()
+        return self.used_draws
+
+    @property
+    def patches(self) -> Patches:
+        self.used_patches = self.used_patches or Patches()
+        return self.used_patches
+
+    @property
+    def signals(self) -> Signals:
+        self.used_signals = self.used_signals or Signals()
+        return self.used_signals
+
+    @property
+    def updates(self) -> Updates:
+        self.used_updates = self.used_updates or Updates(self)
+        return self.used_updates
 
     @functools.cached_property
     def maps(self) -> MapState:
@@ -104,7 +128,7 @@ class Run(RunState):
             self.parent = pb.WorkflowExecution.FromString(started.parent_workflow_execution.SerializeToString())
         if started.HasField("search_attributes"):
             self.flow_key = stored_key(started.search_attributes)
-        if fields := started.header.fields:
+        if started.HasField("header") and (fields := started.header.fields):
             if TRACE_HEADER in fields:
                 self.header = pb.Header(fields={TRACE_HEADER: fields[TRACE_HEADER]})
             # A retry, a cron schedule and a copied start repeat the headers of another run.
@@ -130,16 +154,16 @@ class Run(RunState):
 
     def settle(self) -> None:
         self.was_woken_from_outside = False
-        hooks = sys.get_asyncgen_hooks()
+        begin, finalize = sys.get_asyncgen_hooks()
         # Histories of format 1 lack the steps of a generator's cleanup.
         if self.rules.format > 1:
             sys.set_asyncgen_hooks(self.generators.begin, self.generators.finalize)
         try:
-            super().settle()
+            RunState.settle(self)
             while (self.sagas or self.generators.begun) and self.main.done() and self.begin_cleanup():
-                super().settle()
+                RunState.settle(self)
         finally:
-            sys.set_asyncgen_hooks(*hooks)
+            sys.set_asyncgen_hooks(begin, finalize)
 
     def begin_cleanup(self) -> bool:
         """A branch that the function leaves behind within a saga compensates before the run ends."""
@@ -226,7 +250,9 @@ class Run(RunState):
 
     def is_over(self) -> bool:
         """False while the function or a saga runs, or an update or the cleanup of a generator waits for its work."""
-        return super().is_over() and not (self.sagas or self.updates.are_working() or self.generators.closers and self.open)
+        if not self.main.done() or self.sagas:
+            return False
+        return not (self.used_updates and self.used_updates.are_working() or self.generators.closers and self.open)
 
     def closing_command(self) -> pb.Command | None:
         """None until the run is over. Raises the function's bug."""
@@ -283,4 +309,5 @@ class Run(RunState):
         self.open.clear()
         self.recorded.clear()
         if not self.tasks and hasattr(self, "main"):
-            del self.main, self.updates, self.generators
+            del self.main, self.generators
+            self.used_updates = None

@@ -203,8 +203,7 @@ class SagaState:
                     continue
                 result = None if undone.stored_result is None else undone.read(undone.stored_result)
                 compensation.call = compensation.call[0], (result,), {}
-            step = Step(self.run, compensation.id, compensation.name)
-            step.take_call(compensation.call)
+            step = Step(self.run, compensation.id, compensation.name, compensation.call)
             step.options = compensation.options
             step.has_key, step.compensation = compensation.has_key, compensation
             step.variables = compensation.variables

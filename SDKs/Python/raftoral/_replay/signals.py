@@ -5,6 +5,7 @@ former code has read. It also shows when a change of code would give a signal to
 """
 
 import collections
+import dataclasses
 from typing import Any, NamedTuple
 
 from .._errors import Unfit, log
@@ -17,7 +18,8 @@ UNFIT_MARKER = "raftoral/unfit"
 NOTHING: Any = object()
 
 
-class Signal(NamedTuple):
+@dataclasses.dataclass(slots=True)
+class Signal:
     # The id of its event. Those that the former run has left count down from -1.
     id: int
     packed: pb.Payloads

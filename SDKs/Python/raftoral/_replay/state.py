@@ -2,7 +2,7 @@
 
 import asyncio
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any, TypeVar, TypeVarTuple
 
 from .._errors import Mismatch, log
@@ -46,20 +46,23 @@ def changed(event_id: int, recorded: str, instead: str) -> Mismatch:
     )
 
 
+def _has_work(operations: Iterable["Operation"]) -> bool:
+    for operation in operations:
+        if operation.is_work:
+            return True
+    return False
+
+
 class RunState(RunLoop):
     __slots__ = (
-        "counts", "function", "host", "main", "notes", "open", "original_id", "pins", "queue", "recorded", "room", "unsent",
-        "unwanted", "workflow_id",
+        "counts", "flow_key", "function", "header", "hold_count", "host", "is_eviction_due", "main", "notes", "open",
+        "original_id", "pins", "queue", "recorded", "room", "rules", "unsent", "unwanted", "workflow_id",
     )  # fmt: skip
     function: Definition
     main: Task
     # Its keys derive from this: the run that resets and repairs have started from, or what its parent or predecessor has chosen.
     original_id: str
     queue: str
-    rules = FORMAT_1
-    header: pb.Header | None = None
-    # What limits count it by. Its start has stored it.
-    flow_key: str | None = None
     # The progress, which the next run inherits.
     memo: pb.Memo | None = None
     is_replaying = False
@@ -73,14 +76,18 @@ class RunState(RunLoop):
     # The id of the event, or the update, that has woken the code, and what the code has last begun or taken since then.
     woken_by: int | str = 0
     last_action = ""
-    # The attempts that use its closures.
-    hold_count = 0
-    is_eviction_due = False
 
     def __init__(self, host: Host, workflow_id: str) -> None:
         super().__init__(workflow_id)
         self.host = host
         self.workflow_id = workflow_id
+        self.rules = FORMAT_1
+        self.header: pb.Header | None = None
+        # What limits count it by. Its start has stored it.
+        self.flow_key: str | None = None
+        # The attempts that use its closures.
+        self.hold_count = 0
+        self.is_eviction_due = False
         self.room = Room()
         self.counts: dict[str, int] = {}
         self.open: dict[str, Operation] = {}
@@ -100,7 +107,10 @@ class RunState(RunLoop):
         return self.main.done()
 
     def has_recorded_work(self) -> bool:
-        return bool(self.recorded) and any(one.is_work for one in self.recorded.values())
+        return _has_work(self.recorded.values()) if self.recorded else False
+
+    def has_open_work(self) -> bool:
+        return _has_work(self.open.values())
 
     def has_parallel_work(self) -> bool:
         count = 0
@@ -170,10 +180,7 @@ class RunState(RunLoop):
 class Operation(Future):
     """What a function asks the cluster for. An event of the history completes it."""
 
-    __slots__ = "id", "name", "run", "scopes"
-    # Of the event that records its command.
-    event_id = 0
-    is_unwanted = False
+    __slots__ = "event_id", "id", "is_unwanted", "name", "run", "scopes"
     # Whether it counts toward the run's open work.
     is_work = True
     # A map has begun it, and checks its own replay. After a repair, it begins items that the failure has held back.
@@ -183,8 +190,12 @@ class Operation(Future):
     cancel_message: Any = None
 
     def __init__(self, run: RunState, operation_id: str, name: str = "") -> None:
-        super().__init__(run)
-        self.run, self.id, self.name, self.scopes = run, operation_id, name, scopes.get()
+        Future.__init__(self, run)
+        self.run, self.id, self.name = run, operation_id, name
+        self.scopes = scopes.get()
+        # Of the event that records its command.
+        self.event_id = 0
+        self.is_unwanted = False
         run.open[operation_id] = run.unsent[operation_id] = self
         run.last_action = operation_id
         run.progress += 1

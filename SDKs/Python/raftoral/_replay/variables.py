@@ -13,6 +13,7 @@ from .loop import scopes
 
 # The name of the class in each module.
 _ARITHMETIC_TYPES = {"decimal": "Context", "gmpy2": "context"}
+_UNSET = object()
 
 
 def _overlay(target: Context, source: Context, has_arithmetic: bool) -> Context:
@@ -21,17 +22,20 @@ def _overlay(target: Context, source: Context, has_arithmetic: bool) -> Context:
         if kind.__module__ in _ARITHMETIC_TYPES and _ARITHMETIC_TYPES[kind.__module__] == kind.__name__:
             if has_arithmetic:
                 target.run(variable.set, value.copy())
-        elif variable is not scopes:
+        elif variable is not scopes and target.get(variable, _UNSET) is not value:
             target.run(variable.set, value)
     return target
 
 
-def snapshot(source: Context) -> Context:
-    return _overlay(Context(), source, has_arithmetic=True)
+def snapshot(source: Context, has_arithmetic: bool = True) -> Context:
+    for variable in source:
+        if variable is scopes or type(source[variable]).__module__ in _ARITHMETIC_TYPES:
+            return _overlay(Context(), source, has_arithmetic)
+    return source.copy()
 
 
 def of_function(rules: Rules, served: Context) -> Context:
-    return Context() if rules.format == 1 else _overlay(Context(), served, rules.is_strict)
+    return Context() if rules.format == 1 else snapshot(served, rules.is_strict)
 
 
 def of_attempt(rules: Rules, served: Context, function: Context) -> Context:

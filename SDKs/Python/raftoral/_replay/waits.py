@@ -44,9 +44,8 @@ def stack_trace(run: Run) -> str:
 
 def check_waits(run: Run) -> None:
     """A run that has left the cache would not even notice a wake-up from outside."""
-    for operation in run.open.values():
-        if operation.is_work:
-            return
+    if run.has_open_work():
+        return
     if run.was_woken_from_outside and not run.unsent:
         run.refuse(f"{WAKE_REMEDY}. It waits{main_line(run)}")
     can_wake = bool(run.open or run.updates.handlers or run.signals.awaited())

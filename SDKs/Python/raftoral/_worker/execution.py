@@ -62,24 +62,25 @@ class Pool(Protocol):
 
 class Execution:
     step: Step
-    abortion: Abortion | None = None
-    runner: asyncio.Task[None] | None = None
-    emitter: Emitter | None = None
-    # Why the step pauses, if it has read a key that nobody knows.
-    unknown_key: UsageError | None = None
-    # When the body or a middleware began.
-    began: float | None = None
     # What only this worker can tell the server. An abortion is no news, because the end of the lease has the same effect.
     news: Literal["result", "failure", "unused hand-out"] | None = None
     abandon_at = upload_until = math.inf
     # Then a late result may be that of half the work.
     knows_abortion = False
-    is_in_body = has_returned = is_reported = is_delivered = is_given_up = False
+    is_given_up = False
 
     def __init__(self, pool: Pool, lease: Lease) -> None:
         self.pool, self.lease, self.task = pool, lease, lease.task
         self.loop = pool.client.channel.loop
         self.arrived = self.loop.time()
+        self.abortion: Abortion | None = None
+        self.runner: asyncio.Task[None] | None = None
+        self.emitter: Emitter | None = None
+        # Why the step pauses, if it has read a key that nobody knows.
+        self.unknown_key: UsageError | None = None
+        # When the body or a middleware began.
+        self.began: float | None = None
+        self.is_in_body = self.has_returned = self.is_reported = self.is_delivered = False
 
     def __str__(self) -> str:
         return f"attempt {self.task.attempt} of {self.task.activity_id} in {self.task.workflow_execution.workflow_id!r}"
@@ -124,7 +125,7 @@ class Execution:
             return self.aborted(self.abortion)
         current.set(attempt := Attempt(self))
         call: Callable[[], Awaitable[Any]] = self.call_body
-        for wrapper in reversed(self.pool.middleware):
+        for wrapper in reversed(self.pool.middleware) if self.pool.middleware else ():
             call = functools.partial(wrapper, attempt, call)
         if self.pool.has_user_middleware:
             self.began = self.loop.time()
@@ -211,9 +212,9 @@ class Execution:
         self.is_delivered = True
         if not self.runner:
             self.pool.forget(self)
-        if reason := reports.pause_reason(report):
-            self.pool.report(self.task.workflow_execution.workflow_id, UsageError(f"{self.task.activity_id} pauses: {reason}"))
         is_result = isinstance(report, reports.Completed)
+        if not is_result and (reason := reports.pause_reason(report)):
+            self.pool.report(self.task.workflow_execution.workflow_id, UsageError(f"{self.task.activity_id} pauses: {reason}"))
         if error and not self.is_given_up and (not self.abortion or is_result and self.abortion != "cancelled"):
             log.warning("the outcome of %s may not be recorded: %s. %s", str(self), error, _LOSS_REMEDY)
 

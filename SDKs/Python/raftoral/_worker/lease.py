@@ -11,13 +11,12 @@ PAUSE_ENTRY = "RaftoralOnMaxAttempts:pause"
 
 
 class Lease(Heartbeats):
-    # What the answers to heartbeats have asked for.
-    is_cancelled = is_reset = False
-
     def __init__(self, client: Client, task: pb.PollActivityTaskQueueResponse, sent: float, default_seconds: float) -> None:
         self.client, self.task = client, task
+        # What the answers to heartbeats have asked for.
+        self.is_cancelled = self.is_reset = False
         span = task.heartbeat_timeout
-        super().__init__(client.channel, span.seconds + span.nanos / 1e9 or default_seconds, sent)
+        Heartbeats.__init__(self, client.channel, span.seconds + span.nanos / 1e9 or default_seconds, sent)
 
     def heartbeat(self) -> bytes:
         return pb.RecordActivityTaskHeartbeatRequest(

@@ -1,6 +1,7 @@
 """Brings the outcome of an attempt to the server. A result that cannot get there pauses its step, which has acted."""
 
 import asyncio
+import functools
 import math
 from collections.abc import Callable
 from typing import Any
@@ -41,6 +42,11 @@ _METHODS: dict[type[Report], Method[Any, Any]] = {
     Failed: pb.RespondActivityTaskFailed,
     Cancelled: pb.RespondActivityTaskCanceled,
 }
+
+
+@functools.lru_cache(maxsize=100)
+def _sender_fields(kind: Callable[..., Report], namespace: str, identity: str) -> bytes:
+    return kind(namespace=namespace, identity=identity).SerializeToString()
 
 
 def pause(kind: str, message: str) -> Failed:
@@ -167,10 +173,10 @@ class Delivery:
     def encoded(self) -> bytes:
         report, client = self.report, self.lease.client
         report.task_token = self.lease.task.task_token
+        if not self.batch_count or not isinstance(report, Completed):
+            return report.SerializeToString() + _sender_fields(type(report), client.settings.namespace, client.identity)
         report.namespace = client.settings.namespace
-        report.identity = client.identity
-        if self.batch_count and isinstance(report, Completed):
-            report.identity += f"{BATCH_COUNT_MARK}{self.batch_count}"
+        report.identity = f"{client.identity}{BATCH_COUNT_MARK}{self.batch_count}"
         return report.SerializeToString()
 
     def send(self) -> None:

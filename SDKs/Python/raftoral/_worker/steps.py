@@ -184,7 +184,8 @@ class Steps:
         if execution in self.running or self.surplus.pop(execution, None) is not None:
             self.running.discard(execution)
             execution.step.run.release()
-            self.free_thread(execution)
+            if self.in_threads or self.surplus or self.is_short:
+                self.free_thread(execution)
 
     def forget(self, execution: Execution) -> None:
         self.attempts.discard(execution)

@@ -50,7 +50,7 @@ def mismatch(run: Run, event_id: int, recorded: str) -> Mismatch:
     return changed(event_id, recorded, "has ended" if run.main.done() else doing)
 
 
-def _match(run: Run, operation_id: str, event_id: int) -> Any:
+def match(run: Run, operation_id: str, event_id: int) -> Any:
     operation = run.open.get(operation_id)
     if operation is None or operation.event_id:
         raise mismatch(run, event_id, operation_id or "a command of another SDK")
@@ -83,23 +83,27 @@ def _task_started(run: Run, event: pb.WorkflowTaskStartedEventAttributes, _: int
 
 @_on("workflow_task_completed")
 def _task_completed(run: Run, event: pb.WorkflowTaskCompletedEventAttributes, _: int) -> None:
-    run.seems_long = run.is_long
-    run.has_recorded_rules = True
+    complete_task(run)
     if event.HasField("sdk_metadata"):
         rules_of(event.sdk_metadata.lang_used_flags)
 
 
+def complete_task(run: Run) -> None:
+    run.seems_long = run.is_long
+    run.has_recorded_rules = True
+
+
 @_on("workflow_execution_signaled")
 def _signaled(run: Run, event: pb.WorkflowExecutionSignaledEventAttributes, event_id: int) -> None:
-    if event.signal_name != STREAM_SIGNAL:
+    if (name := event.signal_name) != STREAM_SIGNAL:
         run.message_id = event_id
-    if event.signal_name == WAKE_SIGNAL:
+    if name == WAKE_SIGNAL:
         run.wakeup_count += 1
         run.was_woken_from_outside = not run.is_replaying
-    elif event.signal_name == MAP_NAME:
+    elif name == MAP_NAME:
         run.maps.receive(event.input)
-    elif event.signal_name != STREAM_SIGNAL:
-        run.signals.add(event.signal_name, Signal(event_id, event.input))
+    elif name != STREAM_SIGNAL:
+        run.signals.add(name, Signal(event_id, event.input))
 
 
 @_on("workflow_execution_cancel_requested")
@@ -113,7 +117,7 @@ def _cancel_requested(run: Run, _: pb.WorkflowExecutionCancelRequestedEventAttri
 
 @_on("activity_task_scheduled")
 def _step_scheduled(run: Run, event: pb.ActivityTaskScheduledEventAttributes, event_id: int) -> None:
-    step = _match(run, event.activity_id, event_id)
+    step = match(run, event.activity_id, event_id)
     if isinstance(step, Step) and not step.ticket and event.input.payloads:
         step.ticket = event.input.payloads[0].data
 
@@ -163,7 +167,7 @@ def _step_withdrawn(run: Run, event: pb.ActivityTaskCancelRequestedEventAttribut
 @_on("request_cancel_external_workflow_execution_initiated")
 def _cancel_begun(run: Run, event: pb.RequestCancelExternalWorkflowExecutionInitiatedEventAttributes, event_id: int) -> None:
     if event.control.startswith(CancelRequest.PREFIX):
-        _match(run, event.control, event_id)
+        match(run, event.control, event_id)
     else:
         _withdrawn(run, run.open.get(event.control), event_id)
 
@@ -183,7 +187,7 @@ def _cancel_failed(run: Run, event: pb.RequestCancelExternalWorkflowExecutionFai
 
 @_on("timer_started")
 def _timer_started(run: Run, event: pb.TimerStartedEventAttributes, event_id: int) -> None:
-    _match(run, event.timer_id, event_id)
+    match(run, event.timer_id, event_id)
 
 
 @_on("timer_fired")
@@ -199,7 +203,7 @@ def _timer_withdrawn(run: Run, event: pb.TimerCanceledEventAttributes, event_id:
 
 @_on("signal_external_workflow_execution_initiated")
 def _signal_begun(run: Run, event: pb.SignalExternalWorkflowExecutionInitiatedEventAttributes, event_id: int) -> None:
-    _match(run, event.control, event_id)
+    match(run, event.control, event_id)
 
 
 @_on("external_workflow_execution_signaled")
@@ -221,7 +225,7 @@ def _signal_failed(run: Run, event: pb.SignalExternalWorkflowExecutionFailedEven
 
 @_on("start_child_workflow_execution_initiated")
 def _child_begun(run: Run, event: pb.StartChildWorkflowExecutionInitiatedEventAttributes, event_id: int) -> None:
-    _match(run, event.control, event_id).workflow_id = event.workflow_id
+    match(run, event.control, event_id).workflow_id = event.workflow_id
 
 
 @_on("child_workflow_execution_started")

@@ -7,7 +7,7 @@ import threading
 from typing import Any
 
 from .._wire import schema as pb
-from .events import HANDLERS, complete_step
+from .events import HANDLERS, complete_step, complete_task, match
 from .operations import Step
 from .run import Run
 
@@ -17,7 +17,6 @@ _NOTES = {
     pb.COMMAND_TYPE_UPSERT_WORKFLOW_SEARCH_ATTRIBUTES,
     pb.COMMAND_TYPE_MODIFY_WORKFLOW_PROPERTIES,
 }
-_TASK_COMPLETED = pb.WorkflowTaskCompletedEventAttributes()
 # The type, the attributes and the id of an event.
 _Event = tuple[int, Any, int]
 
@@ -25,7 +24,8 @@ _Event = tuple[int, Any, int]
 class Forecast:
     has_woken_code = False
 
-    def __init__(self, step: Step, events: list[_Event], last_id: int) -> None:
+    def __init__(self, step: Step, events: list[_Event] | None, last_id: int) -> None:
+        """`events` are those of the commands, or None if the step has the only command."""
         self.step, self.events = step, events
         # The event of the last command. The step's start and result follow, and then the next task is scheduled and started.
         self.last_id = last_id
@@ -40,8 +40,12 @@ class Forecast:
         run.has_read_clock = False
         run.feeder = threading.get_ident()
         try:
-            for kind, attributes, event_id in self.events:
-                HANDLERS[kind][1](run, attributes, event_id)
+            complete_task(run)
+            if self.events is None:
+                match(run, self.step.id, self.last_id)
+            else:
+                for kind, attributes, event_id in self.events:
+                    HANDLERS[kind][1](run, attributes, event_id)
             # The code would have run at the time of one of those events.
             run.needs_real_task = bool(run.ready)
             run.read_id = run.woken_by = self.last_id + 2
@@ -63,13 +67,15 @@ class Forecast:
                 run.clock()
 
 
-def forecast_after(run: Run, completion: pb.RespondWorkflowTaskCompletedRequest, started_id: int) -> Forecast | None:
+def forecast_after(run: Run, sent: pb.RespondWorkflowTaskCompletedRequest | Step, started_id: int) -> Forecast | None:
     """None unless the task has scheduled one step, which is all the work that the run has open."""
-    if run.unsent or run.unwanted or run.updates.begun or run.lost_wakeups or run.has_recorded_work():
+    if run.unsent or run.unwanted or run.used_updates and run.used_updates.begun or run.lost_wakeups or run.has_recorded_work():
         return None
+    if isinstance(sent, Step):
+        return Forecast(sent, None, started_id + 2)
     step, event_id = None, started_id + 1
-    events: list[_Event] = [(pb.EVENT_TYPE_WORKFLOW_TASK_COMPLETED, _TASK_COMPLETED, event_id)]
-    for command in completion.commands[:]:
+    events: list[_Event] = []
+    for command in sent.commands[:]:
         kind = command.command_type
         event_id += 1
         # The attributes of these two commands have the fields that the handlers of their events read.

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import ARGUMENTS_KEY
-from .._wire.messages import command, duration
+from .._wire.messages import command, duration, field
 from .arguments import digest_of
 from .ids import well_formed
 from .state import Operation, RunState, shortened
@@ -23,6 +23,16 @@ from .variables import of_attempt
 Call = tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]
 # A payload with the digest follows from this by appending its length and its bytes.
 _DIGEST_PREFIX = pb.Payload(metadata={"encoding": b"binary/plain"}).SerializeToString() + b"\x12"
+_Schedule = pb.ScheduleActivityTaskCommandAttributes
+_COMMANDS = pb.RespondWorkflowTaskCompletedRequest.DESCRIPTOR.fields_by_name["commands"].number
+_ATTRIBUTES = pb.Command.DESCRIPTOR.fields_by_name["schedule_activity_task_command_attributes"].number
+_ID = _Schedule.DESCRIPTOR.fields_by_name["activity_id"].number
+_TYPE_FIELD = pb.Command(command_type=pb.COMMAND_TYPE_SCHEDULE_ACTIVITY_TASK).SerializeToString()
+_EAGER_FIELD = _Schedule(request_eager_execution=True).SerializeToString()
+_TICKET_BYTE_COUNT = 8
+# The input of a step, which ends with the bytes of its ticket.
+_BLANK_INPUT = _Schedule(input={"payloads": [{"metadata": {"encoding": b"raftoral/ticket"}, "data": bytes(_TICKET_BYTE_COUNT)}]})
+_INPUT_PREFIX = _BLANK_INPUT.SerializeToString()[:-_TICKET_BYTE_COUNT]
 # The application may seed the shared generator.
 _tickets = random.Random()
 if hasattr(os, "register_at_fork"):
@@ -50,9 +60,8 @@ def _schedule(
         "maximum_attempts": options.attempts,
         "non_retryable_error_types": [*choices, "RaftoralOnTimeout:wait"] if is_timed_by_worker else choices,
     }
-    return command(
-        "schedule_activity_task", task_queue={"name": options.queue or queue}, retry_policy=retry,
-        activity_type={"name": well_formed(name)}, input={"payloads": [{"metadata": {"encoding": b"raftoral/ticket"}}]},
+    return _Schedule(
+        task_queue={"name": options.queue or queue}, retry_policy=retry, activity_type={"name": well_formed(name)},
         start_to_close_timeout=duration(options.timeout), heartbeat_timeout=duration(options.lease or lease),
     ).SerializeToString()  # fmt: skip
 
@@ -76,22 +85,19 @@ class Activity(Operation):
         """None leaves the choice to the namespace."""
         return self.options.on_max_attempts or self.run.function._app._on_max_attempts
 
-    def describe(
-        self, completion: pb.RespondWorkflowTaskCompletedRequest, lease: float, is_timed_by_worker: bool = False
-    ) -> pb.ScheduleActivityTaskCommandAttributes:
-        added = completion.commands.add()
-        added.MergeFromString(_schedule(self.name, self.options, self.run.queue, lease, self.on_max_attempts, is_timed_by_worker))
-        attributes = added.schedule_activity_task_command_attributes
-        attributes.activity_id = self.id
+    def scheduling(self, fields: bytes, lease: float, is_timed_by_worker: bool = False) -> bytes:
+        """Its command with these further attributes, as an encoded field of a completion."""
+        run = self.run
         # A step with a fairness key is never eager, so only those in other queues get one.
-        if self.run.flow_key and self.options.queue:
-            attributes.priority.fairness_key = self.run.flow_key
-        if self.run.header:
-            attributes.header.CopyFrom(self.run.header)
-        return attributes
+        if run.flow_key and self.options.queue:
+            fields += _Schedule(priority={"fairness_key": run.flow_key}).SerializeToString()
+        if run.header:
+            fields += _Schedule(header=run.header).SerializeToString()
+        constant = _schedule(self.name, self.options, run.queue, lease, self.on_max_attempts, is_timed_by_worker)
+        return field(_COMMANDS, _TYPE_FIELD + field(_ATTRIBUTES, field(_ID, self.id.encode()) + constant + fields))
 
     def write(self, completion: pb.RespondWorkflowTaskCompletedRequest) -> None:
-        self.describe(completion, 0).input.CopyFrom(self.input)
+        completion.MergeFromString(self.scheduling(_Schedule(input=self.input).SerializeToString(), 0))
 
     def withdrawal(self) -> pb.Command:
         return command("request_cancel_activity_task", scheduled_event_id=self.event_id)
@@ -149,10 +155,20 @@ class Step(Activity):
         Activity.end(self, result, error)
 
     def write(self, completion: pb.RespondWorkflowTaskCompletedRequest) -> None:
-        attributes = self.describe(completion, self.run.host.lease, self.is_bound or self.run.rules.format > 1)
-        attributes.request_eager_execution = self.is_eager
-        ticket = attributes.input.payloads[0]
-        ticket.data = self.ticket = _tickets.getrandbits(64).to_bytes(8)
+        completion.MergeFromString(self.encode())
+
+    def encode(self) -> bytes:
+        """Draws its ticket, and returns its `scheduling`."""
+        self.ticket = _tickets.getrandbits(8 * _TICKET_BYTE_COUNT).to_bytes(_TICKET_BYTE_COUNT)
+        fields = _INPUT_PREFIX + self.ticket
+        if self.digest or self.compensation:
+            self.annotate((attributes := _Schedule.FromString(fields)).input.payloads[0])
+            fields = attributes.SerializeToString()
+        if self.is_eager:
+            fields += _EAGER_FIELD
+        return self.scheduling(fields, self.run.host.lease, self.run.rules.format > 1 or self.is_bound)
+
+    def annotate(self, ticket: pb.Payload) -> None:
         if self.digest:
             ticket.metadata[ARGUMENTS_KEY] = b"%b%c%b" % (_DIGEST_PREFIX, len(self.digest), self.digest)
         if self.compensation and self.compensation.undone:

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 
 from .._errors import UsageError
 from .._replay.forecast import forecast_after
-from .._replay.history import seen_marker
+from .._replay.history import has_unsent_records, seen_marker
 from .._replay.operations import Activity, Step
 from .._replay.run import Run
 from .._replay.state import Operation
@@ -35,8 +35,6 @@ def repeat_seconds(lease: float) -> float:
 
 
 class Decisions:
-    next: tuple[pb.PollWorkflowTaskQueueResponse, float] | None = None
-    closing: pb.Command | None = None
     sent = 0.0
     # A new step that chooses to pause or has the option `undo`, unless the server is known to offer these.
     pausing: Activity | None = None
@@ -44,10 +42,40 @@ class Decisions:
     def __init__(self, runs: TaskOwner, run_id: str, entry: Entry, started_id: int) -> None:
         self.runs, self.worker, self.run_id = runs, runs.worker, run_id
         self.entry, self.started_id = entry, started_id
+        self.next: tuple[pb.PollWorkflowTaskQueueResponse, float] | None = None
+        self.closing: pb.Command | None = None
+        # Of `usual_commands`, if these begin exactly one.
+        self.only_step: Step | None = None
         self.eager: dict[str, Step] = {}
         self.withdrawn: list[Operation] = []
         # They wait for the server's response, and get the run if it has taken the commands.
         self.queries: list[Callable[[Run | None], None]] = []
+
+    def usual_commands(self, run: Run) -> bytes | None:
+        """Most tasks only begin steps, or go on waiting for their work. Their commands need no message and no preparation.
+
+        Returns what `add_commands` would add, encoded. For any other task it returns None, and changes nothing.
+        """
+        client = self.worker.client
+        if run.main.done() or run.notes or run.unwanted or run.order or run.has_store or client.settings.codec or has_unsent_records(run):
+            return None
+        if not run.unsent:
+            return b"" if run.has_open_work() else None
+        count = len(run.unsent)
+        if count > OPEN_WORK_COUNT_MAX or run.has_recorded_work() or not client.limits.pauses_steps or not self.has_room(count, count - 1):
+            return None
+        steps, commands = [], []
+        for operation in run.unsent.values():
+            if not isinstance(operation, Step):
+                return None
+            steps.append(operation)
+        for step in steps:
+            if self.worker.steps.reserve(step):
+                self.eager[step.id] = step
+            del run.unsent[step.id]
+            commands.append(step.encode())
+        self.only_step = steps[0] if count == 1 else None
+        return b"".join(commands)
 
     def add_commands(self, run: Run, completion: Completion) -> None:
         if run.notes:
@@ -126,18 +154,20 @@ class Decisions:
         run = self.entry.run
         return bool(run.parent) and sends_results(run, self.closing) and not is_small(self.worker.client, completion.ByteSize())
 
-    def can_travel(self, completion: Completion, byte_count: int) -> bool:
+    def can_travel(self, completion: Completion | bytes, byte_count: int) -> bool:
         """Whether the call of a result can carry these commands."""
-        return byte_count <= JOINED_BYTE_COUNT_MAX and not (self.needs_preparation(completion) or self.needs_room_in_parent(completion))
+        is_ready = isinstance(completion, bytes) or not (self.needs_preparation(completion) or self.needs_room_in_parent(completion))
+        return is_ready and byte_count <= JOINED_BYTE_COUNT_MAX
 
-    def note_sent(self, completion: Completion, byte_count: int) -> None:
+    def note_sent(self, completion: Completion | bytes, byte_count: int) -> None:
         self.sent = self.worker.loop.time()
         entry, runs = self.entry, self.runs
         entry.forecast = None
         # A forecast keeps the commands in memory.
         is_light = byte_count <= JOINED_BYTE_COUNT_MAX and not entry.large_byte_count
-        if runs.makes_forecasts and not self.closing and is_light and runs.points.is_calm(self.run_id, entry.run):
-            entry.forecast = forecast_after(entry.run, completion, self.started_id)
+        sent = self.only_step if isinstance(completion, bytes) else completion
+        if sent and runs.makes_forecasts and not self.closing and is_light and runs.points.is_calm(self.run_id, entry.run):
+            entry.forecast = forecast_after(entry.run, sent, self.started_id)
 
     def accept(self, attempts: Sequence[pb.PollActivityTaskQueueResponse], started_id: int) -> None:
         if self.runs.large.kept:

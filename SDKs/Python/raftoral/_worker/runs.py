@@ -113,8 +113,8 @@ class Runs:
 
     def take_start(self, task: pb.PollWorkflowTaskQueueResponse, sent: float) -> asyncio.Future[pb.Payloads | None]:
         future = self.worker.loop.create_future()
-        self.release(task.workflow_execution.run_id, None)
-        self.shortcuts[task.workflow_execution.run_id] = future, sent
+        self.release(run_id := task.workflow_execution.run_id, None)
+        self.shortcuts[run_id] = future, sent
         self.worker.loop.call_soon(self.take, task, sent, context=self.worker.channel.context.copy())
         return future
 
@@ -133,7 +133,7 @@ class Runs:
         if task.HasField("query"):
             return self.take_query(task)
         # The pace may have halved since the call began.
-        if now - sent > self.worker.lease + 2 * self.worker.channel.pace.seconds(now):
+        if (delay := now - sent - self.worker.lease) > 0 and delay > 2 * self.worker.channel.pace.seconds(now):
             return None
         if current := self.tasks.get(run_id):
             # The next task can overtake the answer to a completion.

@@ -16,18 +16,20 @@ from .points import Point
 
 class Speculation(Decisions):
     def __init__(self, runs: TaskOwner, run_id: str, entry: Entry, forecast: Forecast, point: Point) -> None:
-        super().__init__(runs, run_id, entry, forecast.started_id)
+        Decisions.__init__(self, runs, run_id, entry, forecast.started_id)
         self.forecast, self.point = forecast, point
         self.lines = HeldLines()
 
     def decide(self, result: pb.Payloads, byte_count: int) -> bytes | None:
         """Returns the encoded fields of the request that have the decisions, or None if these need a real workflow task."""
-        run, completion, began = self.entry.run, Completion(), time.monotonic()
+        run, began = self.entry.run, time.monotonic()
+        completion: Completion | bytes | None
         self.entry.byte_count += byte_count
         try:
             with self.lines:
                 self.forecast.assume(run, result)
-                self.add_commands(run, completion)
+                if (completion := self.usual_commands(run)) is None:
+                    self.add_commands(run, completion := Completion())
         except KeyboardInterrupt:
             raise
         except BaseException:  # noqa: BLE001
@@ -36,7 +38,7 @@ class Speculation(Decisions):
         finally:
             self.point.note_code(run, time.monotonic() - began)
         self.point.is_barred |= not self.lines.is_complete
-        data = completion.SerializeToString()
+        data = completion if isinstance(completion, bytes) else completion.SerializeToString()
         if self.point.is_barred or not self.can_travel(completion, len(data)):
             return None
         self.note_sent(completion, len(data))

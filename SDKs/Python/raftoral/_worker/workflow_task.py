@@ -13,6 +13,7 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import payloads_of
 from .._wire.failures import new_failure
+from .._wire.messages import field
 from .._wire.references import REFERENCE_ENCODING
 from .._wire.rules import Rules
 from .cache import Entry
@@ -23,6 +24,7 @@ from .owners import TaskOwner
 # A completion with eager attempts is repeated through an outage of this length.
 _REPEAT_SECONDS_MAX = 600
 _REFUSALS = "PERMISSION_DENIED", "OUT_OF_RANGE"
+_TOKEN = Completion.DESCRIPTOR.fields_by_name["task_token"].number
 
 
 @functools.cache
@@ -52,7 +54,7 @@ class WorkflowTask(Decisions):
         if entry and not (entry.started_id == task.previous_started_event_id and 1 < self.first_id <= entry.run.read_id + 3):
             entry.run.evict()
             entry = None
-        super().__init__(runs, run_id, entry or Entry(runs.new_run(task.workflow_execution)), task.started_event_id)
+        Decisions.__init__(self, runs, run_id, entry or Entry(runs.new_run(task.workflow_execution)), task.started_event_id)
 
     def begin(self) -> None:
         is_partial = self.task.next_page_token or self.entry.started_id is None and self.first_id > 1
@@ -83,7 +85,7 @@ class WorkflowTask(Decisions):
         run.needs_real_task = False
         try:
             first_id = self.first_id if self.entry.started_id else 1
-            if len(events) != task.started_event_id - first_id + 1 or events[-1].event_id != task.started_event_id:
+            if len(events) != self.started_id - first_id + 1 or events[-1].event_id != self.started_id:
                 raise RuntimeError("the history has a gap, as it can after a restore; the next attempt reads it again")
             self.entry.byte_count = events[-1].workflow_task_started_event_attributes.history_size_bytes
             feed(run, events, self.renew)
@@ -97,9 +99,11 @@ class WorkflowTask(Decisions):
         if (forecast := self.entry.forecast) and forecast.is_met_by(events) and not task.messages:
             point = self.runs.points.after(forecast.step)
             point.note_code(run, time.monotonic() - began)
-            if not self.can_travel(completion, completion.ByteSize()):
+            if not self.can_travel(completion, len(completion) if isinstance(completion, bytes) else completion.ByteSize()):
                 point.back_off()
-        if self.needs_room_in_parent(completion):
+        if isinstance(completion, bytes):
+            self.send(completion, None)
+        elif self.needs_room_in_parent(completion):
             self.runs.after(self.prepare_results(completion), self.send)
         elif self.needs_preparation(completion):
             self.runs.after(self.prepare(completion), self.send)
@@ -110,12 +114,16 @@ class WorkflowTask(Decisions):
         self.entry.run = self.runs.new_run(self.task.workflow_execution)
         return self.entry.run
 
-    def completion(self, run: Run) -> Completion:
-        task, completion = self.task, Completion()
-        completion.task_token = task.task_token
+    def completion(self, run: Run) -> Completion | bytes:
+        task, updates = self.task, run.used_updates
+        fields = field(_TOKEN, task.task_token)
         if not run.has_recorded_rules:
-            completion.MergeFromString(_first_fields(run.rules))
-        if task.messages or run.updates.admitted or run.updates.outcomes:
+            fields += _first_fields(run.rules)
+        has_updates = task.messages or updates and (updates.admitted or updates.outcomes)
+        if not has_updates and not task.queries and (commands := self.usual_commands(run)) is not None:
+            return fields + commands
+        completion = Completion.FromString(fields)
+        if has_updates:
             run.message_id = self.started_id
             run.updates.deliver(task.messages, completion)
         self.add_commands(run, completion)
@@ -151,13 +159,15 @@ class WorkflowTask(Decisions):
             values.check_size(command, "a command", self.worker.client.limits.payload_bytes)
         return completion
 
-    def send(self, completion: Completion, error: BaseException | None) -> None:
+    def send(self, completion: Completion | bytes, error: BaseException | None) -> None:
         if error:
             return self.fail(error)
         # Encoded messages merge when they are joined.
         common = self.runs.sticky_fields if self.runs.cache.count_max and not self.worker.is_stopping else self.runs.plain_fields
-        data = completion.SerializeToString() + common
+        data = (completion if isinstance(completion, bytes) else completion.SerializeToString()) + common
         self.note_sent(completion, len(data))
+        # The garbage collector would visit them while the call is under way.
+        self.events.clear()
         timeout, patience = COMPLETION_SECONDS, self.worker.lease
         if self.eager and self.worker.client.limits.pauses_steps:
             timeout, patience = repeat_seconds(self.worker.lease), _REPEAT_SECONDS_MAX
@@ -168,8 +178,8 @@ class WorkflowTask(Decisions):
             if error.code == "INVALID_ARGUMENT" and "UnhandledCommand" not in error.message or error.code in _REFUSALS:
                 self.worker.report(self.entry.run.workflow_id, error)
             return self.end(keeps_run=False)
-        if answer.workflow_task.task_token and not self.next:
-            self.next = answer.workflow_task, self.sent
+        if not self.next and answer.HasField("workflow_task") and (task := answer.workflow_task).task_token:
+            self.next = task, self.sent
         self.accept(answer.activity_tasks[:], answer.reset_history_event_id or self.started_id)
 
     def fail(self, error: BaseException) -> None:

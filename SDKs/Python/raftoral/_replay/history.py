@@ -71,11 +71,11 @@ def _feed(run: Run, events: Sequence[pb.HistoryEvent]) -> None:
     decided_count = len(kinds) - kinds[::-1].index(_COMPLETED) if _COMPLETED in kinds else 0
     audit = None if run.read_id else _look_ahead(run, events, kinds)
     first_id = events[0].event_id if events else 0
+    read_count = max(run.read_id + 1 - first_id, 0)
     run.feeder = threading.get_ident()
     try:
-        for index, kind in enumerate(kinds):
-            if (event_id := first_id + index) <= run.read_id:
-                continue
+        for index, kind in enumerate(kinds[read_count:], read_count):
+            event_id = first_id + index
             if kind != _SCHEDULED and kind != _STARTED:
                 run.read_id = event_id
             if known := HANDLERS.get(kind):

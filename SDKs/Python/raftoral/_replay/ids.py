@@ -54,7 +54,7 @@ class StepIDs:
     @staticmethod
     def has_twin(task: Task, loop: RunLoop) -> bool:
         while task.parent:
-            if task.born != loop.moment and loop.task_counts[task.code] > 1:
+            if task.born != loop.moment and len(task.twins) > 1:
                 return True
             task = task.parent
         return False

@@ -21,6 +21,7 @@ frames_of_threads = sys._current_frames
 _ANYIO_DELIVERY = "CancelScope._deliver_cancellation"
 _ANYIO_THREADS = {"WorkerThreadPool.submit", "AsyncIOBackend.run_sync_in_worker_thread", "run_sync_in_worker_thread"}
 _SELF_CANCELLERS = "Timeout._on_timeout", "TaskGroup._on_task_done"
+_TASKS_GLOBALS = vars(asyncio.tasks)
 _PRIMITIVES = asyncio.Lock, asyncio.Semaphore, asyncio.Event, asyncio.Condition, asyncio.Queue
 
 
@@ -64,10 +65,12 @@ def ends_sleep(callback: object) -> bool:
 
 
 def is_as_completed(caller: FrameType) -> bool:
-    while _module(caller).startswith("asyncio.") and caller.f_back:
+    while caller.f_globals is _TASKS_GLOBALS or _module(caller).startswith("asyncio."):
+        if not (outer := caller.f_back):
+            break
         if caller.f_code.co_qualname.startswith(("as_completed", "_AsCompleted")):
             return True
-        caller = caller.f_back
+        caller = outer
     return False
 
 

@@ -47,7 +47,7 @@ def current_task(loop: "RunLoop") -> "Task":
 class Task(asyncio.Task[Any]):
     """It hashes by its order of creation, so the sets of `asyncio.wait` have the same order in every replay."""
 
-    __slots__ = "born", "code", "group_host", "has_raced", "parent", "reads_queue", "scopes", "serial", "undos"
+    __slots__ = "born", "code", "group_host", "has_raced", "parent", "reads_queue", "scopes", "serial", "twins", "undos"
     is_unwanted = False
     # It has worked for a saga within which it does not run.
     is_shared = False
@@ -58,6 +58,8 @@ class Task(asyncio.Task[Any]):
         parent: Any = asyncio.current_task(loop) if loop.tasks else None
         self.serial, self.born = next(loop.serials), loop.moment
         self.code = getattr(coroutine, "cr_code", None)
+        # The serials of the running tasks with its code, whose hash is slow.
+        self.twins = loop.twins.setdefault(self.code, set())
         self.parent: Task | None = parent
         self.scopes: tuple[object, ...] = parent.current_scopes() if parent else ()
         # Whether what it does may depend on which of several results came first. `StepIDs` needs that.
@@ -69,7 +71,7 @@ class Task(asyncio.Task[Any]):
         self.group_host: object = None
         if parent and parent.undos:
             parent.drop_undos()
-        super().__init__(coroutine, loop=loop, name=name, context=context)
+        asyncio.Task.__init__(self, coroutine, loop=loop, name=name, context=context)
 
     def current_scopes(self) -> tuple[object, ...]:
         """Those around the code that it is running. The frame of a suspended generator has no caller."""
@@ -84,7 +86,7 @@ class Task(asyncio.Task[Any]):
             self.waiter_scopes = around if self.waiter_scopes is None else around & self.waiter_scopes
         if not self.group_host:
             self.group_host = internals.host_of_group(frame_at(1))
-        super().add_done_callback(callback, context=contextvars.copy_context() if context is None else context)
+        asyncio.Task.add_done_callback(self, callback, context=contextvars.copy_context() if context is None else context)
 
     def take_undo(self) -> Any:
         if not self.undos:
@@ -120,7 +122,7 @@ class Future(asyncio.Future[Any]):
     __slots__ = ("serial",)
 
     def __init__(self, loop: "RunLoop") -> None:
-        super().__init__(loop=loop)
+        asyncio.Future.__init__(self, loop=loop)
         self.serial = next(loop.serials)
 
     def __hash__(self) -> int:
@@ -152,7 +154,7 @@ class RunLoop(_FixedLoop):
     __slots__ = (
         "cancel_scopes", "deferred", "feeder", "generator_sagas", "idle_waiters",
         "is_abandoned", "is_evicted", "is_read_only", "mistake",
-        "moment", "outer", "progress", "ready", "serials", "task_counts", "tasks",
+        "moment", "outer", "progress", "ready", "serials", "tasks", "twins",
     )  # fmt: skip
 
     def __init__(self, workflow_id: str) -> None:
@@ -171,7 +173,7 @@ class RunLoop(_FixedLoop):
         self.tasks: dict[Task, None] = {}
         # Those whose cancellation has to wait.
         self.deferred: dict[Task, None] = {}
-        self.task_counts: dict[object, int] = {}
+        self.twins: dict[object, set[int]] = {}
         # A generator shares its context variables with its consumer, so a strict run keeps its sagas out of `scopes`.
         self.generator_sagas: dict[object, FrameType] = {}
         # Counts the events that have woken the code.
@@ -292,16 +294,19 @@ class RunLoop(_FixedLoop):
             self.refuse("as_completed begins bare coroutines in a random order: give it tasks from asyncio.create_task")
         if self.is_read_only:
             self.check_access()
+        return self.begin_task(coroutine, name, context)
+
+    def begin_task(self, coroutine: Any, name: str | None, context: contextvars.Context | None) -> Task:
         task = Task(coroutine, self, name, context)
         self.tasks[task] = None
-        self.task_counts[task.code] = self.task_counts.get(task.code, 0) + 1
+        task.twins.add(task.serial)
         # This callback is neither a waiter nor a group.
         asyncio.Task.add_done_callback(task, self.forget)
         return task
 
     def forget(self, task: Task) -> None:
         del self.tasks[task]
-        self.task_counts[task.code] -= 1
+        task.twins.remove(task.serial)
         self.progress += 1
 
     def create_future(self) -> Future:

@@ -150,7 +150,7 @@ class Run(RunState):
                 raise
         what = f"the input of {function.name}"
         args, kwargs = variables.run(self.rules.unpack_call, function._parameters, started.input, what, self, "input")
-        self.main = self.create_task(function._body(make_context(self), *args, **kwargs), context=variables)
+        self.main = self.begin_task(function._body(make_context(self), *args, **kwargs), None, variables)
 
     def settle(self) -> None:
         self.was_woken_from_outside = False

@@ -32,7 +32,11 @@ class Stream:
 
 class Connection(asyncio.Protocol, abc.ABC):
     # A link has more attributes than the 30 that Python keeps without a dictionary.
-    __slots__ = "age", "calls", "is_closed", "is_open", "is_ready", "loop", "next_id", "peers", "stream_window", "transport", "window"
+    __slots__ = (
+        "address", "age", "authority", "calls", "dialed", "heard", "is_closed", "is_greeted", "is_open", "is_ready", "loop",
+        "next_id", "opening", "peers", "pinged", "prefers_short", "stream_window", "timer", "transport", "uplink", "uploads",
+        "urgent", "window",
+    )  # fmt: skip
 
     def __init__(self, peers: Peers, turn: int, delay: float) -> None:
         self.peers, self.loop = peers, asyncio.get_running_loop()

@@ -231,7 +231,9 @@ class Rules:
     def unpack_arguments(
         self, parameters: Parameters, packed: pb.Payloads, what: str, pins: Pins | None = None, key: str = ""
     ) -> list[Any]:
-        payloads = packed.payloads[:]
+        return self._take_all(parameters, packed.payloads[:], what, pins, key)
+
+    def _take_all(self, parameters: Parameters, payloads: list[pb.Payload], what: str, pins: Pins | None, key: str) -> list[Any]:
         if len(payloads) != len(parameters.positional) or parameters.has_names:
             parameters.signature.bind(*payloads)
         return [self.take(one, parameters.hint(index), what, pins, f"{key} {index}", True) for index, one in enumerate(payloads)]
@@ -246,7 +248,7 @@ class Rules:
         elif parameters.keywords and not any(one.kind is one.VAR_POSITIONAL for one in parameters.positional):
             names = parameters.keywords[: len(payloads[len(parameters.positional) :])]
         else:
-            return self.unpack_arguments(parameters, packed, what, pins, key), {}
+            return self._take_all(parameters, payloads, what, pins, key), {}
         count = len(payloads) - len(names)
         parameters.signature.bind(*payloads[:count], **dict.fromkeys(names))
         hints = [*map(parameters.hint, range(count)), *map(parameters.hint_by_name, names)]
@@ -258,7 +260,10 @@ FORMAT_1, FORMAT_2, STRICT = Rules(1, False), Rules(2, False), Rules(2, True)
 
 
 def has_notes(packed: pb.Payloads) -> bool:
-    return any(NOTES_KEY in payload.metadata for payload in packed.payloads[:])
+    for payload in packed.payloads[:]:
+        if NOTES_KEY in payload.metadata:
+            return True
+    return False
 
 
 def digest(

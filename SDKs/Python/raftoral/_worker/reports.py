@@ -45,8 +45,9 @@ _METHODS: dict[type[Report], Method[Any, Any]] = {
 
 
 @functools.lru_cache(maxsize=100)
-def _sender_fields(kind: Callable[..., Report], namespace: str, identity: str) -> bytes:
-    return kind(namespace=namespace, identity=identity).SerializeToString()
+def _sender_fields(method: Method[Any, Any], namespace: str, identity: str) -> bytes:
+    report: Report = method.request(namespace=namespace, identity=identity)
+    return report.SerializeToString()
 
 
 def pause(kind: str, message: str) -> Failed:
@@ -174,7 +175,7 @@ class Delivery:
         report, client = self.report, self.lease.client
         report.task_token = self.lease.task.task_token
         if not self.batch_count or not isinstance(report, Completed):
-            return report.SerializeToString() + _sender_fields(type(report), client.settings.namespace, client.identity)
+            return report.SerializeToString() + _sender_fields(_METHODS[type(report)], client.settings.namespace, client.identity)
         report.namespace = client.settings.namespace
         report.identity = f"{client.identity}{BATCH_COUNT_MARK}{self.batch_count}"
         return report.SerializeToString()

@@ -8,13 +8,12 @@ from collections.abc import Iterable
 from typing import Any
 
 from ..._errors import Mismatch
-from ..._wire import schema as pb
-from ..._wire.worker_limits import WorkerLimits
 from ..._wire import values
 from ..._wire.flow_keys import key_attribute
 from ..._wire.messages import duration
 from ..._wire.rules import FORMAT_2
 from ..._wire.sets import canonical
+from ..._wire.worker_limits import WorkerLimits
 from ..calls import child_key
 from ..definitions import Definition
 from ..run import Run

@@ -197,7 +197,7 @@ export class Client {
       void this.learnLimits();
     }
     const answer = await this.channel.send(name, await this.seal(name, this.encode(name, request)), options);
-    await this.unseal(`${name}Response`, answer);
+    if (this.settings.codec) await this.unseal(`${name}Response`, answer);
     if (this.channel.hasSeenReference && isOutcome(name, request, answer)) {
       const effort = { patience: this.settings.timeout, check: () => options.signal?.throwIfAborted() };
       await this.channel.transfers.resolve(`${name}Response`, answer, effort).catch((error) => {

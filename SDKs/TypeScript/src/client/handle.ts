@@ -149,8 +149,11 @@ export class RunHandle implements Handle<unknown> {
     const [signalName, input] = await packSignal(this.#rules, client, signal, value);
     const request = { workflowExecution: this.execution(), signalName, input, requestId: randomUUID() };
     await checkReader(client, this.id, input);
-    const write = new Write(`the signal '${signalName}' to`, this.id, CHECK_FIRST);
-    await client.ask("SignalWorkflowExecution", request).catch(write.fail);
+    try {
+      await client.ask("SignalWorkflowExecution", request);
+    } catch (error) {
+      new Write(`the signal '${signalName}' to`, this.id, CHECK_FIRST).fail(error);
+    }
   }
 
   async cancel(): Promise<void> {

@@ -9,10 +9,13 @@ interface Job {
   work(): Promise<unknown>;
   resolve(value: unknown): void;
   reject(error: unknown): void;
+  /** The value or the error of `work`. */
+  outcome: unknown;
+  hasFailed: boolean;
 }
 
 const waiting: Job[] = [];
-const reports: (() => void)[] = [];
+const ended: Job[] = [];
 let isOpen = false;
 
 export function isIsolated(): boolean {
@@ -25,10 +28,10 @@ async function open(): Promise<void> {
   const watches = [watchTicks(), watchJoins()];
   for (const job of waiting.splice(0)) {
     try {
-      const value = await job.variables.enter(job.work);
-      reports.push(() => job.resolve(value));
+      job.outcome = await job.variables.enter(job.work);
+      ended.push(job);
     } catch (error) {
-      reports.push(() => job.reject(error));
+      ended.push({ ...job, outcome: error, hasFailed: true });
       // Its code may not be blocked yet.
       await blocked();
     }
@@ -39,7 +42,7 @@ async function open(): Promise<void> {
 function close(): void {
   isOpen = false;
   releaseRejections();
-  for (const report of reports.splice(0)) report();
+  for (const { hasFailed, resolve, reject, outcome } of ended.splice(0)) (hasFailed ? reject : resolve)(outcome);
 }
 
 function schedule(): void {
@@ -50,5 +53,7 @@ function schedule(): void {
 /** `work` must await only promises and ticks. All of those run between two immediates. */
 export function isolated<T>(work: () => Promise<T>, variables = new Variables()): Promise<T> {
   if (!waiting.length) schedule();
-  return new Promise((resolve, reject) => waiting.push({ variables, work, resolve, reject }));
+  return new Promise((resolve, reject) =>
+    waiting.push({ variables, work, resolve, reject, outcome: undefined, hasFailed: false }),
+  );
 }

@@ -91,9 +91,9 @@ export class Operation {
   }
 
   end(value?: unknown, error?: unknown): void {
-    this.run.unwanted.delete(this);
+    if (this.run.unwanted.size) this.run.unwanted.delete(this);
     if (!this.run.open.delete(this.id)) return;
-    this.run.unsent.delete(this);
+    if (this.run.unsent.size) this.run.unsent.delete(this);
     this.run.wake(this.moment);
     if (this.isUnwanted) this.scope?.noteCancelled();
     if (this.isUnwanted || error) {

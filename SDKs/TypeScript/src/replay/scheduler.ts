@@ -83,15 +83,17 @@ export abstract class Scheduler {
   }
 
   private advance(): void {
-    const index = this.chores.findIndex((chore) => chore.isDue());
+    const index = this.chores.length ? this.chores.findIndex((chore) => chore.isDue()) : -1;
     if (index >= 0) {
       this.wake();
       this.chores.splice(index, 1)[0].act();
     }
     // Waits that the function has left behind must not take the signals of the next run.
-    for (const wait of this.outcome ? [] : this.polled) {
-      if (this.isAwake) return;
-      wait.poll?.();
+    if (this.polled.size && !this.outcome) {
+      for (const wait of this.polled) {
+        if (this.isAwake) return;
+        wait.poll?.();
+      }
     }
     if (!this.isAwake && !this.outcome && !this.open.size) this.waitsForNothing();
   }

@@ -2,13 +2,17 @@
 
 import { AsyncResource } from "node:async_hooks";
 
+function inNewResource<T>(work: () => T): T {
+  return new AsyncResource("raftoral").runInAsyncScope(work);
+}
+
 /** The stores as they were when it was made. */
 export class Variables {
   private readonly resource = new AsyncResource("raftoral");
 
   /** Each call has a resource of its own, because `enterWith` changes the current one. */
   enter<T>(work: () => T): T {
-    return this.resource.runInAsyncScope(() => new AsyncResource("raftoral").runInAsyncScope(work));
+    return this.resource.runInAsyncScope(inNewResource<T>, undefined, work);
   }
 }
 

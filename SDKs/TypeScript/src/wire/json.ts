@@ -178,6 +178,7 @@ function restored(data: unknown, kind: Form[1]): unknown {
 }
 
 export function parse(text: string, forms: readonly Form[]): unknown {
+  if (!forms.length) return parseExactly(text);
   const top: Entries = { value: parseExactly(text) };
   for (const [path, kind] of forms) {
     let holder = top;

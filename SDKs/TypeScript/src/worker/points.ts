@@ -48,18 +48,22 @@ export class Point {
 }
 
 export class Points {
-  private readonly points = new Map<string, Point>();
+  /** By the names of the function and of the step. */
+  private readonly points = new Map<string, Map<string | undefined, Point>>();
+  private pointCount = 0;
   /** By run id. It outlasts the cached run, which a miss discards. */
   private readonly surprised = new Table<string, { calmId: number }>();
 
   after(step: Step): Point {
-    const key = `${step.run.name}\n${step.attributes.activityType?.name}`;
-    let point = this.points.get(key);
-    if (!point) {
-      if (this.points.size >= POINT_COUNT_MAX) this.points.clear();
-      point = new Point();
-      this.points.set(key, point);
+    const name = step.attributes.activityType?.name;
+    const known = this.points.get(step.run.name)?.get(name);
+    if (known) return known;
+    if (++this.pointCount > POINT_COUNT_MAX) {
+      this.points.clear();
+      this.pointCount = 1;
     }
+    const point = new Point();
+    this.points.set(step.run.name, (this.points.get(step.run.name) ?? new Map()).set(name, point));
     return point;
   }
 

@@ -68,7 +68,7 @@ export class Steps {
     await execution.perform(step, mustWait ? new Promise((resolve) => this.surplus.set(execution, resolve)) : undefined);
     this.attempts.delete(execution);
     // One that was aborted while it waited has no slot to pass on.
-    if (!this.surplus.delete(execution)) this.passSlot();
+    if (this.surplus.size && !this.surplus.delete(execution)) this.passSlot();
     if (this.isShort) this.poll();
   }
 

@@ -6,7 +6,7 @@ import { flagsOf } from "../replay/formats";
 import { isolated } from "../replay/isolation";
 import { Run } from "../replay/run";
 import { newFailure } from "../wire/failures";
-import type { Init } from "../wire/protobuf";
+import { has, type Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import type { Table } from "../wire/tables";
 import type { Entry } from "./cache";
@@ -88,7 +88,8 @@ export class Turn {
       const whole = client.encode(COMPLETE, completion, common);
       decisions.byteCount = whole.length;
       const isLarge = run.hasStore && client.channel.transfers.isLarge(whole);
-      let data = await (isLarge ? runs.large.sealCompletion(run, whole) : client.seal(COMPLETE, whole));
+      const sealed = isLarge ? runs.large.sealCompletion(run, whole) : client.seal(COMPLETE, whole);
+      let data = sealed === whole ? whole : await sealed;
       if (run.parent && sendsResults(run, closing)) data = await this.fitResults(whole, data);
       sent = performance.now();
       const options = { timeout: COMPLETION_MILLISECONDS, patience: worker.app.lease };
@@ -178,6 +179,7 @@ export class Turn {
       completion.messages = await run.ownUpdates().deliver(task.messages, completion.commands);
     this.decisions.collect();
     this.isQuick = performance.now() - began < QUICK_MILLISECONDS;
+    if (!has(task, "queries")) return true;
     for (const id in task.queries)
       completion.queryResults = { ...completion.queryResults, [id]: queryResult(run, task.queries[id]) };
     return true;

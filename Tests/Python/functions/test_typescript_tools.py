@@ -26,6 +26,10 @@ def test_the_tests_for_node_pass(program, monkeypatch):
     assert "# fail 0" in node("--test", "--test-reporter=tap", "Tests/TypeScript/tools.test.js")
 
 
+def test_what_calls_share_stays_unchanged():
+    assert "# fail 0" in node("--test", "--test-reporter=tap", "Tests/TypeScript/sharing.test.js")
+
+
 def random_value(drawn, field, depth):
     if field.message_type:
         return random_fields(drawn, field.message_type, depth - 1)

@@ -8,9 +8,10 @@ import { duration, lengthOf, milliseconds } from "../wire/durations";
 import type { Init } from "../wire/protobuf";
 import { type Command, CommandType, type Payloads, type ScheduleActivityTaskCommandAttributes } from "../wire/schema";
 import { checkNames } from "../wire/settings";
-import { labelled } from "../wire/values";
+import { bytesOf, labelled } from "../wire/values";
 import { type StepID, storable } from "./ids";
 import { Operation } from "./operation";
+import { type Policy, policyOf } from "./policies";
 import type { RunState } from "./state";
 import { Variables } from "./variables";
 
@@ -44,7 +45,7 @@ export function checkStep(run: RunState, name: string, body: unknown, options?: 
 /** An activity of a Temporal worker, or a step. */
 export class Activity extends Operation {
   declare readonly run: RunState;
-  readonly attributes: Init<ScheduleActivityTaskCommandAttributes>;
+  readonly attributes: Init<ScheduleActivityTaskCommandAttributes> & { shared: Policy };
   readonly resultKind = "activity";
   readonly choosesPause: boolean;
   /** A step with the option `undo`. Its attempts end only with their bodies or their leases. */
@@ -57,25 +58,19 @@ export class Activity extends Operation {
     readonly options: StepOptions,
     input: Payloads,
     lease = options.lease,
+    hasOwnTimeout = false,
   ) {
-    const backoff = milliseconds(options.backoff ?? 1_000);
+    const { attempts, timeout, backoff, backoffMax } = options;
+    const queue = options.queue ?? run.queue;
     const onMaxAttempts = options.onMaxAttempts ?? run.host.app.onMaxAttempts;
     const attributes = {
       activityId: id,
       activityType: { name: storable(name) },
-      taskQueue: { name: options.queue ?? run.queue },
       header: run.header,
       // A step with a fairness key is never eager, so only those in other queues get one.
       priority: options.queue && run.flowKey ? { fairnessKey: run.flowKey } : undefined,
       input,
-      startToCloseTimeout: duration(options.timeout ?? 600_000),
-      heartbeatTimeout: lease ? duration(lease) : undefined,
-      retryPolicy: {
-        initialInterval: duration(backoff),
-        maximumInterval: duration(Math.max(backoff, milliseconds(options.backoffMax ?? 100_000))),
-        maximumAttempts: Math.min(options.attempts ?? 10, 2 ** 31 - 1),
-        nonRetryableErrorTypes: onMaxAttempts && [`RaftoralOnMaxAttempts:${onMaxAttempts}`],
-      },
+      shared: policyOf({ attempts, timeout, backoff, backoffMax, lease, queue, onMaxAttempts, hasOwnTimeout }),
       requestEagerExecution: false,
     };
     super(run, id, { commandType: CommandType.SCHEDULE_ACTIVITY_TASK, scheduleActivityTaskCommandAttributes: attributes });
@@ -115,23 +110,16 @@ export class Step extends Activity {
     readonly undone?: StepID,
   ) {
     const ticket = TICKET_PREFIX + (ticketCount++).toString(36);
-    const payload = TICKET(Buffer.from(ticket));
+    const payload = TICKET(bytesOf(ticket));
     if (undone) payload.metadata = { ...payload.metadata, undoes: Buffer.from(undone.id) };
-    super(run, id, name, options, { payloads: [payload] }, options.lease ?? run.host.app.lease);
+    super(run, id, name, options, { payloads: [payload] }, options.lease ?? run.host.app.lease, run.rules.format > 1);
     this.ticket = ticket;
     this.hasKey = hasKey;
-    if (run.rules.format > 1) this.leaveTimeoutToWorker();
   }
 
   bind(): void {
     this.isBound = true;
-    if (this.run.rules.format === 1) this.leaveTimeoutToWorker();
-  }
-
-  /** Only the worker knows when the body begins and ends. */
-  private leaveTimeoutToWorker(): void {
-    const { retryPolicy = {} } = this.attributes;
-    retryPolicy.nonRetryableErrorTypes = [...(retryPolicy.nonRetryableErrorTypes ?? []), "RaftoralOnTimeout:wait"];
+    this.attributes.shared = policyOf({ ...this.attributes.shared.choices, hasOwnTimeout: true });
   }
 
   /** Runs an attempt with the stores of its function, and with the client of its worker. */

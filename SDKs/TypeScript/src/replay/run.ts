@@ -9,7 +9,7 @@ import { FORMAT_HEADER } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import { hasNotes } from "../wire/rules";
 import * as api from "../wire/schema";
-import { pack, put, take } from "../wire/values";
+import { bytesOf, JSON_PLAIN, pack, put, take } from "../wire/values";
 import type { Startable } from "./host";
 import { digest, uuid5 } from "./ids";
 import { MapState } from "./maps/messages";
@@ -134,7 +134,7 @@ export class Run extends RunState {
     if (!this.seen) return [];
     const isOver = this.hasEnded();
     const record = this.seen.flush(this.rules.isStrict && !isOver ? this.unsent.size : 0);
-    const markers = record ? [marker(SEEN_MARKER, { seen: pack(record) })] : [];
+    const markers = record ? [marker(SEEN_MARKER, { seen: { payloads: [JSON_PLAIN(bytesOf(JSON.stringify(record)))] } })] : [];
     // A server sees timers and work by itself.
     if (isOver || this.open.size > this.polled.size) return markers;
     const waits = [...this.polled].filter((one): one is Wait => one instanceof Wait && one.signalName !== undefined);

@@ -12,7 +12,7 @@ import { REFERENCE_ENCODING } from "./references";
 import type { Messages } from "./schema";
 import type { Settings } from "./settings";
 import { refusesSize } from "./statuses";
-import { Roster } from "./tables";
+import { type Place, Roster } from "./tables";
 import { Transfers } from "./transfers";
 import { TASK_METHODS } from "./unread";
 
@@ -72,18 +72,35 @@ const PATHS: Record<string, string> = {
   Sleep: "/temporal.api.testservice.v1.TestService/UnlockTimeSkippingWithSleep",
 };
 const REFERENCE_MARK = Buffer.from(REFERENCE_ENCODING);
-const ANSWERS: Record<string, keyof Messages> = {};
+
+/** What all calls of a method share. */
+class Method {
+  private static readonly all = new Map<MethodName, Method>();
+  readonly path = PATHS[this.name] ?? `/temporal.api.workflowservice.v1.WorkflowService/${this.name}`;
+  readonly answer: keyof Messages = `${this.name}Response`;
+  readonly isPaced = !UNPACED_METHODS.includes(this.name);
+  readonly bringsTasks = TASK_METHODS.has(this.name);
+
+  private constructor(private readonly name: MethodName) {
+    Method.all.set(name, this);
+  }
+
+  static named(name: MethodName): Method {
+    return Method.all.get(name) ?? new Method(name);
+  }
+}
 
 /** Each attempt sends the same bytes, and so the same request id. */
 class Call {
-  serial = 0;
+  place: Place | undefined = undefined;
+  private readonly method = Method.named(this.name);
   private link?: Link;
   private stream?: Stream;
   private pause = 10;
   private began = 0;
   private turn = 0;
   private timeout = this.options.timeout ?? 10_000;
-  private readonly isPaced = (this.options.isPaced ?? !this.options.isWait) && !UNPACED_METHODS.includes(this.name);
+  private readonly isPaced = (this.options.isPaced ?? !this.options.isWait) && this.method.isPaced;
   private until?: number;
   private hasRenewed = false;
   private isInDoubt = false;
@@ -99,13 +116,12 @@ class Call {
 
   attempt(): void {
     if (!this.channel.calls.has(this)) return;
-    PATHS[this.name] ??= `/temporal.api.workflowservice.v1.WorkflowService/${this.name}`;
     this.began = performance.now();
     this.options.onTry?.(this.began);
     this.link = this.channel.freeLink();
     this.turn = this.channel.turn;
     if (this.isPaced) this.timeout = Math.max(this.timeout, this.channel.pace.milliseconds(this.began));
-    this.stream = this.link?.call(PATHS[this.name], this.data, this.timeout, (code, content) => this.ended(code, content));
+    this.stream = this.link?.call(this.method.path, this.data, this.timeout, (code, content) => this.ended(code, content));
     if (!this.link) this.failed("RESOURCE_EXHAUSTED", "this client has too many open calls");
   }
 
@@ -116,10 +132,9 @@ class Call {
       return;
     }
     this.channel.unavailableCount = this.channel.changeCount = 0;
-    this.channel.hasSeenReference ||= content.includes(REFERENCE_MARK);
+    this.channel.hasSeenReference ||= content.length >= REFERENCE_MARK.length && content.includes(REFERENCE_MARK);
     try {
-      ANSWERS[this.name] ??= `${this.name}Response`;
-      this.resolve(decode(ANSWERS[this.name], content, TASK_METHODS.has(this.name)) as never);
+      this.resolve(decode(this.method.answer, content, this.method.bringsTasks) as never);
       this.channel.calls.delete(this);
     } catch {
       this.failed("INTERNAL", "the response cannot be read");

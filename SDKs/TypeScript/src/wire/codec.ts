@@ -56,7 +56,9 @@ export function* payloadsOf(
 
 /** The notes pass the codec as a payload of their own, because a codec need not keep or encrypt metadata. */
 function apart(payload: Payload): Pick<Payload, "metadata" | "data">[] {
-  const { [NOTES_KEY]: notes, [SEALED_NOTES_KEY]: sealed, ...metadata } = payload.metadata;
+  // Tasks share the bytes of equal metadata, and a codec may change its arguments.
+  const copies = Object.entries(payload.metadata).map(([key, bytes]) => [key, Buffer.from(bytes)] as const);
+  const { [NOTES_KEY]: notes, [SEALED_NOTES_KEY]: sealed, ...metadata } = Object.fromEntries(copies);
   const second = sealed ? decode("Payload", sealed) : notes && JSON_PLAIN(notes);
   return [{ metadata, data: payload.data }, ...(second ? [{ metadata: { ...second.metadata }, data: second.data }] : [])];
 }

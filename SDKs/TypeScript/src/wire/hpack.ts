@@ -62,7 +62,8 @@ export class DynamicTable {
 }
 
 export function decodeHeaders(block: Buffer, table: DynamicTable): Record<string, string> {
-  const fields: Record<string, string> = Object.create(null);
+  // V8 would make a slower dictionary of `Object.create(null)`.
+  const fields: Record<string, string> = Object.setPrototypeOf({}, null);
   let at = 0;
 
   function integer(mask: number): number {

@@ -1,8 +1,10 @@
 // The frames of HTTP/2 (RFC 9113). The calls of one iteration of the event loop share their writes.
 
+import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import { DynamicTable, decodeHeaders, encodeHeaders } from "./hpack";
 import { FRAME_BYTE_COUNT_MAX, Link, STREAM_ID_MAX, type Stream, WINDOW_BYTE_COUNT } from "./link";
+import { Recent } from "./recent";
 import { Table } from "./tables";
 
 enum Frame {
@@ -32,19 +34,36 @@ const HEADER_BYTE_COUNT_MAX = 1 << 20;
 const UNREAD_BYTE_COUNT_MAX = 256 << 20;
 // So many frames leave at once, so that the server works on them while this process makes the next.
 const BATCH_FRAME_COUNT = 64;
-const CACHED_BLOCK_COUNT = 100;
+// The header blocks that are kept for one method. Its calls differ in their timeouts.
+const CACHED_HEAD_COUNT = 4;
 const NOTHING = Buffer.alloc(0);
 
 function word(value: number): Buffer {
   return Buffer.of(value >> 24, value >> 16, value >> 8, value);
 }
 
-function frame(kind: Frame, flags: number, id: number, body: Buffer): Buffer {
-  const data = Buffer.allocUnsafe(HEAD_BYTE_COUNT + body.length);
-  data.writeUInt32BE(body.length * 256 + kind);
-  data[4] = flags;
-  data.set(body, data.writeUInt32BE(id, 5));
+interface Outgoing {
+  kind: Frame;
+  flags: number;
+  id: number;
+  body: Buffer;
+}
+
+function joined(prefix: Buffer, frames: Outgoing[]): Buffer {
+  let at = prefix.length;
+  const data = Buffer.allocUnsafe(frames.reduce((size, { body }) => size + HEAD_BYTE_COUNT + body.length, at));
+  data.set(prefix);
+  for (const { kind, flags, id, body } of frames) {
+    data.writeUInt32BE(body.length * 256 + kind, at);
+    data[at + 4] = flags;
+    data.set(body, data.writeUInt32BE(id, at + 5));
+    at += HEAD_BYTE_COUNT + body.length;
+  }
   return data;
+}
+
+function frame(kind: Frame, flags: number, id: number, body: Buffer): Buffer {
+  return joined(NOTHING, [{ kind, flags, id, body }]);
 }
 
 const SETTINGS = [
@@ -59,14 +78,15 @@ const PREFACE = Buffer.concat([
 ]);
 
 export class FrameLink extends Link {
-  private output = [PREFACE];
+  private unsentPreface = PREFACE;
+  private output: Outgoing[] = [];
   private input = NOTHING;
   private isAttached = false;
   private errorCode = NO_ERROR;
   private readonly streams = new Table<number, Stream>();
   private readonly table = new DynamicTable();
-  private readonly heads = new Map<string, { timeout: number; token: string; block: Buffer }>();
-  private readonly blocks = new Map<string, Record<string, string>>();
+  private readonly heads = new Map<string, { timeout: number; token: string; block: Buffer }[]>();
+  private readonly blocks = new Recent<Record<string, string>>();
   /** A header block that is being continued. */
   private partial?: { id: number; flags: number; block: Buffer };
   private window = 65_535;
@@ -83,18 +103,23 @@ export class FrameLink extends Link {
     this.flush();
   }
 
-  private begin(stream: Stream): void {
+  private headOf(stream: Stream): Buffer {
     const { path, serverTimeout: timeout } = stream;
+    const { token } = this.peers;
+    const heads = this.heads.get(path) ?? [];
+    for (const head of heads) if (head.timeout === timeout && head.token === token) return head.block;
+    const block = encodeHeaders(this.headers(stream));
+    this.heads.set(path, [{ timeout, token, block }, ...heads].slice(0, CACHED_HEAD_COUNT));
+    return block;
+  }
+
+  private begin(stream: Stream): void {
     stream.id = this.nextId;
     this.nextId += 2;
     this.streams.set(stream.id, stream);
-    let head = this.heads.get(path);
-    if (head?.timeout !== timeout || head.token !== this.peers.token) {
-      head = { timeout, token: this.peers.token, block: encodeHeaders(this.headers(stream)) };
-      this.heads.set(path, head);
-    }
+    const head = this.headOf(stream);
     // A table of size 0 fits whatever size the server allows (RFC 7541 §4.2).
-    let block = stream.id === 1 ? Buffer.concat([Buffer.of(0x20), head.block]) : head.block;
+    let block = stream.id === 1 ? Buffer.concat([Buffer.of(0x20), head]) : head;
     let kind = Frame.headers;
     for (; block.length > FRAME_BYTE_COUNT_MAX; kind = Frame.continuation, block = block.subarray(FRAME_BYTE_COUNT_MAX)) {
       this.write(kind, 0, stream.id, block.subarray(0, FRAME_BYTE_COUNT_MAX));
@@ -144,13 +169,14 @@ export class FrameLink extends Link {
   }
 
   private write(kind: Frame, flags: number, id: number, body: Buffer): void {
-    if (this.output.push(frame(kind, flags, id, body)) === 1) setImmediate(() => this.flush());
+    if (this.output.push({ kind, flags, id, body }) === 1) setImmediate(() => this.flush());
   }
 
   private flush(): void {
-    if (!this.socket || !this.isAttached || this.isClosed || !this.output.length) return;
+    if (!this.socket || !this.isAttached || this.isClosed || !(this.output.length || this.unsentPreface.length)) return;
     if (this.socket.writableLength > UNREAD_BYTE_COUNT_MAX) this.close("it does not read");
-    else this.socket.write(Buffer.concat(this.output));
+    else this.socket.write(joined(this.unsentPreface, this.output));
+    this.unsentPreface = NOTHING;
     this.output = [];
   }
 
@@ -164,14 +190,20 @@ export class FrameLink extends Link {
         const end = start + HEAD_BYTE_COUNT + size;
         if (size > FRAME_BYTE_COUNT_MAX) throw new RangeError("a frame is too long");
         if (end > data.length) break;
-        this.take(data[start + 3], data[start + 4], data.readInt32BE(start + 5) & STREAM_ID_MAX, data.subarray(end - size, end));
+        const kind = data[start + 3];
+        const flags = data[start + 4];
+        const id = data.readInt32BE(start + 5) & STREAM_ID_MAX;
+        const isBareBlock = kind === Frame.headers && (flags & ~END_STREAM) === END_HEADERS && !this.partial;
+        const fields = isBareBlock && this.blocks.find(data, end - size, end);
+        if (fields) this.takeHeaders(id, flags, fields);
+        else this.take(kind, flags, id, data.subarray(end - size, end));
         start = end;
       }
     } catch (error) {
       this.errorCode ||= PROTOCOL_ERROR;
       this.close(`it does not speak HTTP/2 (${error}); check the port and the TLS settings`);
     }
-    this.input = data.subarray(start);
+    this.input = start === data.length ? NOTHING : data.subarray(start);
     this.pump();
   }
 
@@ -199,15 +231,15 @@ export class FrameLink extends Link {
 
   private takeBlock(id: number, flags: number, block: Buffer): void {
     this.partial = flags & END_HEADERS ? undefined : { id, flags, block };
-    const stream = this.streams.get(id);
     if (this.partial) return;
-    const key = block.toString("latin1");
-    let fields = this.blocks.get(key);
-    if (!fields) {
-      fields = decodeHeaders(block, this.table);
-      if (this.blocks.size >= CACHED_BLOCK_COUNT || this.table.entries.length) this.blocks.clear();
-      else if (block.length < 1_000) this.blocks.set(key, fields);
-    }
+    const fields = decodeHeaders(block, this.table);
+    if (this.table.entries.length) this.blocks.clear();
+    else if (block.length < 1_000) this.blocks.add(Buffer.from(block), fields);
+    this.takeHeaders(id, flags, fields);
+  }
+
+  private takeHeaders(id: number, flags: number, fields: Record<string, string>): void {
+    const stream = this.streams.get(id);
     if (stream) this.takeFields(stream, fields, Boolean(flags & END_STREAM));
   }
 

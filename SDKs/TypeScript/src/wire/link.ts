@@ -1,12 +1,13 @@
 // What the transports share: one connection for unary calls of gRPC, its pings, and the order and the deadlines of its calls.
 
+import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import * as querystring from "node:querystring";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import type { Peers } from "./peers";
 import { CODES, HTTP_CODES, RESET_CODES } from "./statuses";
-import { Roster } from "./tables";
+import { type Place, Roster } from "./tables";
 import { SMALL_BYTE_COUNT_MAX, Uplink } from "./uplink";
 
 // One answer of the server.
@@ -25,7 +26,7 @@ export const UNSENT = "UNSENT";
 export type Done = (code: string, content: Buffer | string) => void;
 
 export class Stream {
-  serial = 0;
+  place: Place | undefined = undefined;
   /** It has none until it begins. */
   id = 0;
   deadline = 0;
@@ -33,7 +34,7 @@ export class Stream {
   /** What the server has added to the stream's window. */
   credit = 0;
   fields: Record<string, unknown> | undefined = undefined;
-  readonly pieces: Buffer[] = [];
+  pieces: Buffer[] = [];
   receivedCount = 0;
 
   constructor(
@@ -251,7 +252,8 @@ export abstract class Link {
   }
 
   protected takeData(stream: Stream, piece: Buffer, isLast: boolean): void {
-    stream.pieces.push(piece);
+    if (stream.pieces.length) stream.pieces.push(piece);
+    else stream.pieces = [piece];
     // A tiny piece takes more memory than its bytes.
     stream.receivedCount += Math.max(piece.length, 128);
     if (stream.receivedCount > ANSWER_BYTE_COUNT_MAX) this.fail(stream, "INTERNAL", "the response is too long");
@@ -267,7 +269,8 @@ export abstract class Link {
   protected finish(stream: Stream, hasEnded: boolean): void {
     this.cancel(stream, hasEnded && !stream.unsentCount);
     const { fields = {}, pieces } = stream;
-    const [status, data] = [fields["grpc-status"], Buffer.concat(pieces)];
+    const status = fields["grpc-status"];
+    const data = Buffer.concat(pieces);
     // The status of HTTP counts only without one of gRPC, wherever a proxy has put that.
     if (status === undefined) {
       const http = Number(fields[":status"] ?? 200);

@@ -1,8 +1,10 @@
 // Protocol Buffers by a table of fields: https://protobuf.dev/programming-guides/encoding/. A decoded message inherits the
 // defaults of its absent fields. Integers are numbers, and so exact up to 2^53.
 
+import { Buffer } from "node:buffer";
+import { Recent, textOf } from "./recent";
 import { FIELDS, type Messages } from "./schema";
-import { UNREAD_FIELDS } from "./unread";
+import { RECURRING_TYPES, UNREAD_FIELDS } from "./unread";
 
 /** A message to be encoded, which may leave out any field. */
 export type Init<T> = T extends Uint8Array
@@ -11,6 +13,12 @@ export type Init<T> = T extends Uint8Array
     ? Init<Item>[]
     : { [K in keyof T]?: Init<T[K]> };
 export type Fields = Record<string, unknown>;
+
+/** Further fields that many messages of one type have as their property `shared`. The first of them encodes these. */
+export interface SharedFields<T> {
+  readonly fields: Init<T>;
+  data: Uint8Array | undefined;
+}
 
 export enum Kind {
   message,
@@ -48,16 +56,20 @@ export interface Type {
   byNumberInTask: (Field | undefined)[];
   byName: Map<string, Field>;
   defaults: Fields;
+  recent: Recent<Fields> | undefined;
 }
 
 const WIRES = [Wire.sized, Wire.sized, Wire.sized, Wire.varint, Wire.varint, Wire.fixed32, Wire.fixed64];
 const DEFAULTS = [undefined, "", Buffer.alloc(0), 0, false, 0, 0];
+// A longer message is decoded each time.
+const RECURRING_BYTE_COUNT_MAX = 128;
 const types = new Map<string, Type>();
 
 export function typeOf(name: string): Type {
   let type = types.get(name);
   if (type) return type;
-  type = { name, byNumber: [], byNumberInTask: [], byName: new Map(), defaults: {} };
+  const recent = RECURRING_TYPES.includes(name as keyof Messages) ? new Recent<Fields>() : undefined;
+  type = { name, byNumber: [], byNumberInTask: [], byName: new Map(), defaults: {}, recent };
   types.set(name, type);
   const unread: string[] = UNREAD_FIELDS[name as keyof Messages] ?? [];
   for (const row of FIELDS[name].split(",").filter(Boolean)) {
@@ -68,13 +80,22 @@ export function typeOf(name: string): Type {
     if (!unread.includes(key)) type.byNumberInTask[+number] = field;
     type.byName.set(key, field);
     const empty = shape === Shape.list ? [] : Object.create(shape === Shape.map ? null : field.type.defaults);
-    type.defaults[key] = kind && !shape ? DEFAULTS[kind] : Object.freeze(empty);
+    // It is not enumerable, so that the writer's loop need not visit it.
+    Object.defineProperty(type.defaults, key, { value: kind && !shape ? DEFAULTS[kind] : Object.freeze(empty), writable: true });
   }
   return type;
 }
 
 export function has<T extends object>(message: T, field: keyof T): boolean {
   return Object.hasOwn(message, field);
+}
+
+/** A recurring message also belongs to other tasks, so a merge changes a copy. */
+function mergeable(type: Type, message: Fields): Fields {
+  if (!type.recent) return message;
+  const copy: Fields = Object.create(type.defaults);
+  for (const [name, value] of Object.entries(message)) copy[name] = Array.isArray(value) ? [...value] : value;
+  return copy;
 }
 
 class Reader {
@@ -86,8 +107,13 @@ class Reader {
   ) {}
 
   varint(): number {
-    const start = this.at;
-    let byte = this.data[this.at++];
+    const byte = this.data[this.at++];
+    return byte < 128 ? byte : this.longVarint(byte);
+  }
+
+  private longVarint(first: number): number {
+    const start = this.at - 1;
+    let byte = first;
     let value = byte & 127;
     for (let scale = 128; byte > 127; scale *= 128) {
       byte = this.data[this.at++];
@@ -110,25 +136,40 @@ class Reader {
     if (kind === Kind.integer) return this.varint();
     if (kind === Kind.bool) return this.varint() !== 0;
     const end = this.end(tag & 7);
-    if (kind === Kind.message) return this.message(type, end, former as Fields | undefined);
+    if (kind === Kind.message) {
+      const mayRecur = this.isTask && !former && end - this.at <= RECURRING_BYTE_COUNT_MAX;
+      return type.recent && mayRecur ? this.recurring(type, type.recent, end) : this.message(type, end, former as Fields);
+    }
     const { at, data } = this;
     this.at = end;
-    if (kind === Kind.string) return data.toString(undefined, at, end);
+    if (kind === Kind.string) return textOf(data, at, end);
     return kind === Kind.bytes ? data.subarray(at, end) : kind === Kind.float ? data.readFloatLE(at) : data.readDoubleLE(at);
   }
 
+  private recurring(type: Type, recent: Recent<Fields>, end: number): Fields {
+    let message = recent.find(this.data, this.at, end);
+    if (!message) {
+      const bytes = Buffer.from(this.data.subarray(this.at, end));
+      message = new Reader(bytes, true).message(type, bytes.length);
+      recent.add(bytes, message);
+    }
+    this.at = end;
+    return message;
+  }
+
   message(type: Type, end: number, former?: Fields): Fields {
-    const message: Fields = former ?? Object.create(type.defaults);
+    const message: Fields = former ? mergeable(type, former) : Object.create(type.defaults);
     const fields = this.isTask ? type.byNumberInTask : type.byNumber;
     // Fields usually come in order, and only the others can be repetitions.
     let highestTag = former ? Infinity : 0;
     while (this.at < end) {
       const tag = this.varint();
       const field = fields[tag >>> 3];
-      const earlier = field && tag <= highestTag && has(message, field.name) ? message[field.name] : undefined;
-      highestTag = Math.max(highestTag, tag);
-      if (field?.tag === tag && field.shape === Shape.one) message[field.name] = this.value(field, earlier);
-      else if (field?.shape && (field.tag === tag || (tag & 7) === Wire.sized)) this.repeat(message, field, field.tag !== tag);
+      const mayRepeat = tag <= highestTag;
+      if (!mayRepeat) highestTag = tag;
+      if (field !== undefined && field.tag === tag && field.shape === Shape.one) {
+        message[field.name] = this.value(field, mayRepeat && has(message, field.name) ? message[field.name] : undefined);
+      } else if (field?.shape && (field.tag === tag || (tag & 7) === Wire.sized)) this.repeat(message, field, field.tag !== tag);
       else if ((tag & 7) === Wire.varint) this.varint();
       else this.at = this.end(tag & 7);
     }
@@ -137,7 +178,12 @@ class Reader {
   }
 
   repeat(message: Fields, field: Field, isPacked: boolean): void {
-    if (!has(message, field.name)) message[field.name] = field.shape === Shape.map ? {} : [];
+    if (!has(message, field.name)) {
+      // Most lists have one item, and `push` would make room for 17.
+      const isFirstItem = field.shape === Shape.list && !isPacked;
+      message[field.name] = isFirstItem ? [this.value(field)] : field.shape === Shape.map ? {} : [];
+      if (isFirstItem) return;
+    }
     const items = message[field.name] as unknown[] & Fields;
     if (isPacked) {
       for (const end = this.end(Wire.sized); this.at < end; ) items.push(this.value(field));
@@ -152,7 +198,10 @@ class Reader {
 
 // The room for a tag, and a number or a length.
 const HEAD_BYTE_COUNT = 16;
-const scratch = Buffer.allocUnsafeSlow(1 << 16);
+const constantMaps = new WeakMap<object, { field?: Field; data: Buffer }>();
+const isOwn = Object.prototype.hasOwnProperty;
+const scratchMemory = new ArrayBuffer(1 << 16);
+const scratch = Buffer.from(scratchMemory);
 
 class Writer {
   data = scratch;
@@ -163,6 +212,11 @@ class Writer {
   }
 
   varint(value: number): void {
+    if (value >= 0 && value <= 127) this.data[this.at++] = value;
+    else this.longVarint(value);
+  }
+
+  private longVarint(value: number): void {
     if (value < 0) {
       for (let bits = BigInt.asUintN(64, BigInt(value)); bits > 1n; bits >>= 7n) this.data[this.at++] = Number(bits & 127n) | 128;
       value = 1;
@@ -176,8 +230,25 @@ class Writer {
     this.reserve(3 * text.length);
     const { data, at } = this;
     let count = 0;
-    for (; count < text.length && count < 64 && text.charCodeAt(count) < 128; count++) data[at + count] = text.charCodeAt(count);
+    for (const end = text.length <= 64 ? text.length : 0; count < end; count++) {
+      const code = text.charCodeAt(count);
+      if (code > 127) break;
+      data[at + count] = code;
+    }
     this.at += count === text.length ? count : data.write(text, at);
+  }
+
+  bytes(bytes: Uint8Array): void {
+    this.reserve(bytes.length);
+    this.data.set(bytes, this.at);
+    this.at += bytes.length;
+  }
+
+  shared(type: Type, shared: SharedFields<Fields>): void {
+    const start = this.at;
+    if (shared.data) this.bytes(shared.data);
+    else this.message(type, shared.fields);
+    shared.data ??= new Uint8Array(this.data.subarray(start, this.at));
   }
 
   value(field: Field, value: unknown): void {
@@ -195,11 +266,8 @@ class Writer {
     const start = ++this.at;
     if (field.kind === Kind.message) this.message(field.type, value as Fields);
     else if (typeof value === "string") this.text(value);
-    else if (value instanceof Uint8Array) {
-      this.reserve(value.length);
-      this.data.set(value, start);
-      this.at += value.length;
-    } else throw new TypeError(`${field.name} is ${value}, and must be of the type ${Kind[field.kind]}`);
+    else if (value instanceof Uint8Array) this.bytes(value);
+    else throw new TypeError(`${field.name} is ${value}, and must be of the type ${Kind[field.kind]}`);
     const size = this.at - start;
     if (size > 127) {
       this.reserve(HEAD_BYTE_COUNT);
@@ -211,13 +279,24 @@ class Writer {
   }
 
   message(type: Type, message: Fields): void {
-    for (const name of Object.keys(message)) {
+    // V8 runs exactly this form of the loop without a list of the keys, and without looking them up.
+    for (const name in message) {
+      if (!isOwn.call(message, name)) continue;
       const value = message[name];
-      const field = value === undefined || value === null ? undefined : type.byName.get(name);
-      if (field?.shape === Shape.one) this.value(field, value);
-      else if (field?.shape === Shape.list) for (const item of value as unknown[]) this.value(field, item);
-      else if (field) for (const key of Object.keys(value as Fields)) this.value(field, { key, value: (value as Fields)[key] });
+      if (value === undefined || value === null) continue;
+      const field = type.byName.get(name);
+      if (!field) {
+        if (name === "shared") this.shared(type, value as SharedFields<Fields>);
+      } else if (field.shape === Shape.one) this.value(field, value);
+      else if (field.shape === Shape.list) for (const item of value as unknown[]) this.value(field, item);
+      else this.map(field, value as Fields);
     }
+  }
+
+  map(field: Field, entries: Fields): void {
+    const constant = constantMaps.get(entries);
+    if (constant?.field === field) this.bytes(constant.data);
+    else for (const key of Object.keys(entries)) this.value(field, { key, value: entries[key] });
   }
 }
 
@@ -225,12 +304,18 @@ export function decode<N extends keyof Messages>(name: N, data: Buffer, isTask =
   return new Reader(data, isTask).message(typeOf(name), data.length) as never;
 }
 
+/** Encodes the value of a map field once and for all, so it must never change. */
+export function keepEncoded<N extends keyof Messages>(name: N, field: keyof Messages[N] & string, entries: object): void {
+  constantMaps.set(entries, { field: typeOf(name).byName.get(field), data: encode(name, { [field]: entries } as never) });
+}
+
 /** `further` has more fields of the same message, already encoded. */
 export function encode<N extends keyof Messages>(name: N, message: Init<Messages[N]>, further?: Buffer): Buffer {
   const writer = new Writer();
   writer.message(typeOf(name), message as Fields);
   const data = Buffer.allocUnsafe(writer.at + (further?.length ?? 0));
-  writer.data.copy(data, 0, 0, writer.at);
+  // `copy` makes the same view, but asks the runtime for the memory each time.
+  data.set(writer.data === scratch ? new Uint8Array(scratchMemory, 0, writer.at) : writer.data.subarray(0, writer.at));
   if (further) data.set(further, writer.at);
   return data;
 }

@@ -7,6 +7,7 @@ import type { Payload } from "./schema";
 import { labelled } from "./values";
 
 export const REFERENCE_ENCODING = "raftoral/reference";
+const REFERENCE_PAYLOAD = labelled(REFERENCE_ENCODING);
 /** A larger value goes to the store. */
 export const INLINE_BYTE_COUNT_MAX = 128 << 10;
 /** One value, before and after the codec. */
@@ -39,7 +40,7 @@ export function newName(): string {
 }
 
 export function payloadOf(reference: Reference): Payload {
-  return labelled(REFERENCE_ENCODING)(Buffer.from(JSON.stringify(reference)));
+  return REFERENCE_PAYLOAD(Buffer.from(JSON.stringify(reference)));
 }
 
 export function referenceIn({ data }: Payload): Reference {

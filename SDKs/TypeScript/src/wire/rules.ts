@@ -7,7 +7,7 @@ import { hold } from "./held";
 import { type Form, isPlain, ownBuffer, parse, pathText, Writer } from "./json";
 import { gapsOf, type Pin, Pinning } from "./pins";
 import type { Payload, Payloads } from "./schema";
-import { BINARY, encodingOf, JSON_PLAIN, NOTES_KEY, pack, put, SEALED_NOTES_KEY, take } from "./values";
+import { BINARY, bytesOf, encodingOf, JSON_PLAIN, NOTES_KEY, pack, put, SEALED_NOTES_KEY, take } from "./values";
 
 export { PIN_MARKER } from "./values";
 
@@ -96,7 +96,7 @@ export class Rules {
     let writer: Writer | undefined;
     let text: string;
     try {
-      if (isPlain(value)) return JSON_PLAIN(Buffer.from(JSON.stringify(value)));
+      if (isPlain(value)) return JSON_PLAIN(bytesOf(JSON.stringify(value)));
       if (types.isUint8Array(value)) return noted(BINARY(Buffer.from(value)), Buffer.isBuffer(value) ? [] : [[[], "Uint8Array"]]);
       writer = new Writer();
       text = writer.write(value) ?? "null";

@@ -2,17 +2,24 @@
 
 import type { Messages } from "./schema";
 
-/** Their responses bring tasks. A history that is read by its own call has all fields. */
+/** Their responses bring tasks, or nothing of use. A history that is read by its own call has all fields. */
 export const TASK_METHODS = new Set([
   "PollWorkflowTaskQueue",
   "PollActivityTaskQueue",
   "StartWorkflowExecution",
   "RespondWorkflowTaskCompleted",
   "FinishStep",
+  "SignalWorkflowExecution",
 ]);
+
+/** Tasks share equal messages of these types, so nothing may change one. None may hold a payload, which a codec replaces. */
+export const RECURRING_TYPES: (keyof Messages)[] = ["Duration", "RetryPolicy", "Payload_MetadataEntry"];
 
 /** None may hold a payload, because tasks and replays must count the same large values. */
 export const UNREAD_FIELDS: { [N in keyof Messages]?: (keyof Messages[N])[] } = {
+  StartWorkflowExecutionResponse: ["link"],
+  SignalWorkflowExecutionResponse: ["link"],
+  FinishStepResponse: ["eventMilliseconds"],
   PollWorkflowTaskQueueResponse: ["workflowType", "workflowExecutionTaskQueue", "scheduledTime", "startedTime"],
   PollActivityTaskQueueResponse: [
     "workflowNamespace",
@@ -24,8 +31,8 @@ export const UNREAD_FIELDS: { [N in keyof Messages]?: (keyof Messages[N])[] } = 
   ],
   RetryPolicy: ["initialInterval", "backoffCoefficient", "maximumInterval"],
   HistoryEvent: ["eventTime", "taskId", "workflowTaskScheduledEventAttributes"],
-  WorkflowTaskStartedEventAttributes: ["identity", "requestId"],
-  WorkflowTaskCompletedEventAttributes: ["identity"],
+  WorkflowTaskStartedEventAttributes: ["identity", "requestId", "scheduledEventId"],
+  WorkflowTaskCompletedEventAttributes: ["identity", "scheduledEventId", "startedEventId"],
   ActivityTaskScheduledEventAttributes: [
     "activityType",
     "taskQueue",
@@ -34,8 +41,10 @@ export const UNREAD_FIELDS: { [N in keyof Messages]?: (keyof Messages[N])[] } = 
     "startToCloseTimeout",
     "heartbeatTimeout",
     "retryPolicy",
+    "workflowTaskCompletedEventId",
   ],
-  ActivityTaskStartedEventAttributes: ["identity", "requestId"],
-  ActivityTaskCompletedEventAttributes: ["identity"],
-  WorkflowExecutionSignaledEventAttributes: ["identity"],
+  ActivityTaskStartedEventAttributes: ["identity", "requestId", "scheduledEventId", "attempt"],
+  ActivityTaskCompletedEventAttributes: ["identity", "startedEventId"],
+  MarkerRecordedEventAttributes: ["workflowTaskCompletedEventId"],
+  WorkflowExecutionSignaledEventAttributes: ["identity", "requestId"],
 };

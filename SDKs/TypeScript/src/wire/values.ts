@@ -1,11 +1,16 @@
 // Values as Temporal's payloads: `json/plain`, `binary/plain`, and `binary/null` for `undefined`.
 // This is all of history format 1, and serves the SDK's own values.
 
+import { Buffer } from "node:buffer";
 import { Unstorable, UsageError } from "../errors";
+import { keepEncoded } from "./protobuf";
+import { textOf } from "./recent";
 import type { Payload, Payloads } from "./schema";
 
 // What a payload's encoding and lengths add to its data.
 const FRAME_BYTE_COUNT = 40;
+// For a text in ASCII of up to this length, a loop is faster than a call into Node.js.
+const SHORT_TEXT_LENGTH = 32;
 const NOTHING = Buffer.alloc(0);
 export const NOTES_KEY = "raftoral-notes";
 /** The notes as a codec has encoded them. */
@@ -13,9 +18,22 @@ export const SEALED_NOTES_KEY = "raftoral-sealed-notes";
 export const PIN_MARKER = "raftoral/value";
 export const [JSON_PLAIN, BINARY, NULL] = ["json/plain", "binary/plain", "binary/null"].map(labelled);
 
+/** Call it once for each encoding. */
 export function labelled(encoding: string): (data: Buffer) => Payload {
   const metadata = { encoding: Buffer.from(encoding) };
+  keepEncoded("Payload", "metadata", metadata);
   return (data) => ({ metadata, data }) as unknown as Payload;
+}
+
+export function bytesOf(text: string): Buffer {
+  if (text.length > SHORT_TEXT_LENGTH) return Buffer.from(text);
+  const bytes = Buffer.allocUnsafe(text.length);
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code > 127) return Buffer.from(text);
+    bytes[at] = code;
+  }
+  return bytes;
 }
 
 /** Refuses what JSON would silently turn into `{}` or `null`, or leave out. */
@@ -46,7 +64,8 @@ export function pack(...values: readonly unknown[]): Payloads {
 }
 
 export function encodingOf(payload: Payload): string {
-  return payload.metadata.encoding?.toString() ?? "";
+  const { encoding } = payload.metadata;
+  return encoding ? textOf(encoding) : "";
 }
 
 export function take(payload: Payload): unknown {

@@ -11,6 +11,7 @@ import type { StepBody } from "../types";
 import { lengthOf } from "../wire/durations";
 import { ending, newFailure } from "../wire/failures";
 import { type Payloads, type PollActivityTaskQueueResponse, TimeoutType } from "../wire/schema";
+import type { Place } from "../wire/tables";
 import { toJson } from "../wire/values";
 import { StepAttempt } from "./attempt";
 import { Emitter } from "./emitter";
@@ -51,7 +52,7 @@ export interface Executor {
 export class Execution {
   readonly task = this.lease.task;
   readonly arrived = performance.now();
-  serial = 0;
+  place: Place | undefined = undefined;
   abortion?: keyof typeof REASONS;
   /** Why the step pauses, if it has read a key that nobody knows. */
   unknownKey?: Error;
@@ -212,13 +213,16 @@ export class Execution {
     const { worker, task } = this;
     const { tracing } = worker.client.settings;
     const attempt = new StepAttempt(this, step);
-    const call = async (index: number): Promise<unknown> => {
-      const wrapper = worker.options.middleware?.[index];
-      if (wrapper) return wrapper(attempt, () => call(index + 1));
-      const body = worker.bodyOf(step);
-      return step.isClock && body === step.body ? new Date(lengthOf(task.startedTime)).toISOString() : body(attempt);
-    };
-    return tracing ? traced(tracing, task.header, attempt, () => call(0)) : call(0);
+    return tracing ? traced(tracing, task.header, attempt, () => this.call(step, attempt)) : this.call(step, attempt);
+  }
+
+  /** Calls the middleware from this index on, and then the body. */
+  private async call(step: Step, attempt: StepAttempt, index = 0): Promise<unknown> {
+    const { worker, task } = this;
+    const wrapper = worker.options.middleware?.[index];
+    if (wrapper) return wrapper(attempt, () => this.call(step, attempt, index + 1));
+    const body = worker.bodyOf(step);
+    return step.isClock && body === step.body ? new Date(lengthOf(task.startedTime)).toISOString() : body(attempt);
   }
 
   controller(): AbortController {

@@ -4,8 +4,8 @@
 import { UsageError } from "../errors";
 import type { Step } from "../replay/operations";
 import type { Run } from "../replay/run";
-import { encode } from "../wire/protobuf";
-import type { FinishStepResponse, Payloads } from "../wire/schema";
+import { encode, type SharedFields } from "../wire/protobuf";
+import type { FinishStepRequest, FinishStepResponse, Payloads } from "../wire/schema";
 import { Table } from "../wire/tables";
 import type { Entry } from "./cache";
 import { FINISH_BYTE_COUNT_MAX, repeatMilliseconds, type Shared } from "./decisions";
@@ -39,18 +39,21 @@ export class Finishes implements Finisher {
   readonly speculations = new Table<string, Speculation>();
   private readonly calls = chosenCalls();
   private resumeAt = 0;
+  private readonly shared: SharedFields<FinishStepRequest>;
 
   constructor(
     private readonly runs: FinishHost,
-    private readonly stickyQueue?: string,
-  ) {}
+    stickyQueue?: string,
+  ) {
+    this.shared = { fields: { stickyQueue }, data: undefined };
+  }
 
   takes({ client, task }: Lease, step: Step, request: Buffer): boolean {
     const { runs } = this;
     if (!client.limits.finishesSteps || this.calls === "separate" || request.length > FINISH_BYTE_COUNT_MAX) return false;
     if (runs.worker.isStopping || !runs.cache.countMax || runs.freeCount() <= 0) return false;
     const entry = runs.entryOf(task.workflowExecution.runId);
-    return entry !== undefined && !hasOtherStep(entry.run, step) && performance.now() >= this.resumeAt;
+    return entry !== undefined && !hasOtherStep(entry.run, step) && (!this.resumeAt || performance.now() >= this.resumeAt);
   }
 
   async finish(lease: Lease, step: Step, request: Buffer, stored?: Payloads): Promise<boolean> {
@@ -59,7 +62,8 @@ export class Finishes implements Finisher {
     const speculation = stored && this.speculate(lease, step);
     const decisions = speculation && (await speculation.decide(stored));
     const lastEventId = decisions && speculation.forecast.lastId;
-    const data = encode("FinishStepRequest", { stickyQueue: this.stickyQueue, decisions, lastEventId }, request);
+    const fields = { shared: this.shared, decisions, lastEventId };
+    const data = encode("FinishStepRequest", fields, request);
     const sent = performance.now();
     // A repetition gets a task only while that is valid, so the task's age counts from the last try.
     let tried = sent;

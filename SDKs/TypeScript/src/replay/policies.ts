@@ -1,0 +1,56 @@
+// The queue, the timeouts and the retries of activities. A program has few combinations, so each is encoded only once.
+
+import type { StepOptions } from "../options";
+import { duration, milliseconds } from "../wire/durations";
+import type { SharedFields } from "../wire/protobuf";
+import type { ScheduleActivityTaskCommandAttributes } from "../wire/schema";
+
+// Options may come from data.
+const POLICY_COUNT_MAX = 32;
+
+export interface Choices extends StepOptions {
+  /** The server leaves the timeout to the worker, which alone knows when the body begins and ends. */
+  hasOwnTimeout: boolean;
+}
+
+export interface Policy extends SharedFields<ScheduleActivityTaskCommandAttributes> {
+  readonly choices: Choices;
+}
+
+const policies: Policy[] = [];
+
+function areEqual(one: Choices, other: Choices): boolean {
+  return (
+    one.attempts === other.attempts &&
+    one.timeout === other.timeout &&
+    one.backoff === other.backoff &&
+    one.backoffMax === other.backoffMax &&
+    one.lease === other.lease &&
+    one.queue === other.queue &&
+    one.onMaxAttempts === other.onMaxAttempts &&
+    one.hasOwnTimeout === other.hasOwnTimeout
+  );
+}
+
+function fieldsOf(choices: Choices): Policy["fields"] {
+  const backoff = milliseconds(choices.backoff ?? 1_000);
+  const entries = choices.onMaxAttempts ? [`RaftoralOnMaxAttempts:${choices.onMaxAttempts}`] : [];
+  if (choices.hasOwnTimeout) entries.push("RaftoralOnTimeout:wait");
+  return {
+    taskQueue: { name: choices.queue },
+    startToCloseTimeout: duration(choices.timeout ?? 600_000),
+    heartbeatTimeout: choices.lease ? duration(choices.lease) : undefined,
+    retryPolicy: {
+      initialInterval: duration(backoff),
+      maximumInterval: duration(Math.max(backoff, milliseconds(choices.backoffMax ?? 100_000))),
+      maximumAttempts: Math.min(choices.attempts ?? 10, 2 ** 31 - 1),
+      nonRetryableErrorTypes: entries,
+    },
+  };
+}
+
+export function policyOf(choices: Choices): Policy {
+  for (const policy of policies) if (areEqual(policy.choices, choices)) return policy;
+  if (policies.unshift({ choices, fields: fieldsOf(choices), data: undefined }) > POLICY_COUNT_MAX) policies.pop();
+  return policies[0];
+}

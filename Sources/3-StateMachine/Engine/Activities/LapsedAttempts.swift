@@ -29,7 +29,9 @@ extension ActivityPart {
     }
 
     func resumeLapsedAttempt(for heartbeat: ExecutionCommand.Heartbeat, now: Int64) {
+        // A heartbeat may arrive after the report of an abort, and then no further one comes.
         guard let index = lapsedIndex(heartbeat.target), case let activity = self[index],
+            case .timeoutFailureInfo? = Temporal.Failure(reading: activity.lastFailure)?.failureInfo,
             activity.outlastsTimeout || now < activity.startedMilliseconds + activity.attemptMillisecondsMax
         else { return }
         modify(index) {

@@ -10,7 +10,7 @@ import XCTest
 @testable import RaftoralSimulator
 @testable import RaftoralWorkflows
 
-/// A single node boots with a wrong clock.
+/// A node runs with a wrong clock.
 final class WrongClockTests: XCTestCase {
     private let day: Int64 = 86_400_000
     private let (disk, network) = (FaultDisk(seed: 3), SimulatedNetwork(world: SimulatedWorld(seed: 7)))
@@ -35,6 +35,18 @@ final class WrongClockTests: XCTestCase {
         XCTAssertEqual(second.status(of: "day"), .completed)
         XCTAssertEqual(second.node?.cluster.node.problems.sentences, [])
         XCTAssertEqual(second.node?.workflows.engine.storedState.jumps.count, 1)
+    }
+
+    func test_aFollowerGoesByTheTimeOfItsLeader() throws {
+        let leader = boot()
+        let follower = TestMachine(disk: FaultDisk(seed: 4), network: network, host: "n2")
+        defer { for machine in [follower, leader] { machine.end() } }
+        follower.loop.wallOffsetMilliseconds -= day
+        let node = try XCTUnwrap(follower.start(peers: [leader.address], untilItLeads: false)).get()
+        let end = leader.now + .seconds(2)
+        leader.pass { leader.now >= end }
+        let time = try XCTUnwrap(leader.node).workflows.group.milliseconds
+        XCTAssertLessThan(abs(node.workflows.group.milliseconds - time), 1_000)
     }
 
     func test_onlyElapsedTimeExpiresARun() throws {

@@ -52,6 +52,12 @@ final class ClusterTime {
         return time(of: group, workflows: stampMilliseconds(for: group))
     }
 
+    /// A follower's own time of day may be far from the time that its leader has told.
+    func milliseconds(for group: RaftGroup) -> Int64 {
+        if group.isLeader || group.id == .membership { return stampMilliseconds(for: group) }
+        return abs(clock.told(at: node.clock.continuousNow, wall: node.clock.wallMilliseconds))
+    }
+
     /// The group's time, also on a follower.
     func estimate(for group: RaftGroup) -> EntryTime {
         if group.isLeader { return stamp(for: group) }

@@ -12,7 +12,7 @@ package protocol Group: AnyObject {
     var term: Term { get }
     /// Meaningful on the leader only.
     var leadingSince: Nanoseconds { get }
-    /// The cluster's time in Unix milliseconds, for what is proposed now. Meaningful on the leader only.
+    /// The cluster's time in Unix milliseconds, for what is proposed now. A follower estimates it.
     var milliseconds: Int64 { get }
     /// `EntryTime.log` for what is proposed now. A follower estimates it.
     var logMilliseconds: Int64 { get }

@@ -43,7 +43,7 @@ final class LocalGroup: Group, RoutedGroup {
     var leaderAddress: HostPort? { leader == .none || leader == node.id ? nil : peers.address(of: leader) }
     var term: Term { raft.core.term }
     var leadingSince: Nanoseconds { raft.leadingSince }
-    var milliseconds: Int64 { time.stampMilliseconds(for: raft) }
+    var milliseconds: Int64 { time.milliseconds(for: raft) }
     var logMilliseconds: Int64 { max(time.estimate(for: raft).log, newestMilliseconds) }
     var leadMilliseconds: Int64 { raft.newestTime.log &- raft.newestTime.workflows }
     /// Until then, `logMilliseconds` comes from this node's time of day.

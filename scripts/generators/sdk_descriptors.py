@@ -27,7 +27,7 @@ METHODS = {
     "operatorservice": "DeleteNamespace",
     "testservice": "LockTimeSkipping UnlockTimeSkipping Sleep",
 }
-OWN_METHODS = "GetWorkerLimits CreateLimit CreateRate SetLimit ListLimits GetWaits GetPausedSteps AnswerStep FinishStep"
+OWN_METHODS = "GetWorkerLimits CreateLimit CreateRate SetLimit ListLimits GetWaits GetPausedSteps AnswerStep FinishStep ReadObject ListObjects"
 # Raftoral's services do not import Temporal's API, so they declare these messages as bytes.
 TEMPORAL_FIELDS = {
     "FinishStepResponse.workflow_task": "PollWorkflowTaskQueueResponse",

@@ -9,7 +9,7 @@ package struct StableHash {
         var hash = StableHash()
         hash.add(namespace)
         hash.add(0)
-        hash.add(workflowID)
+        hash.add(ObjectID.text(ofCall: workflowID) ?? workflowID)
         return hash.mixed
     }
 

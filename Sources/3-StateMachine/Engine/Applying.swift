@@ -120,11 +120,13 @@ extension ExecutionMachine {
             }
             if run?.isHeld == true || scope.isClosed { try availability.require(for: command) }
             if let run { change.allow(affordable(command.receivers(from: run), beside: run, lookUp)) }
+            objects.enter(command.runTarget, run, &change)
             result = try perform(rules.obeysAllFields ? command : Rules.withoutNewFields(command), &change)
         } catch {
             result = .refused(error)
         }
         deliveries.deliver(&change)
+        objects.grantFreedKeys(&change)
         if !offers.isEmpty { handOuts.handOut(to: offers, &change) }
         return (result, change.effects)
     }

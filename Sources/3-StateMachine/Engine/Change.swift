@@ -43,6 +43,10 @@ struct Change {
     var receivers: Set<RunName> = []
     /// Runs that have something to tell others.
     var senders: Deque<LogIndex> = []
+    /// The state of the object whose call the entry is for; nil if it has none.
+    var objectState: ObjectState?
+    /// The objects whose lines of calls the entry has changed.
+    var changedLines: [String] = []
 
     var limits: WorkflowLimits { conditions.limits }
     #if WITHOUT_INJECTED_BUGS

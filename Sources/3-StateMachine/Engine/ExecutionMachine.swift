@@ -276,6 +276,7 @@ public final class ExecutionMachine {
     public func hasSameState(as other: ExecutionMachine) -> Bool {
         runningCount == other.runningCount && byteCount == other.byteCount && resetPieces == other.resetPieces
             && namespaces.held.map(\.slotCounts) == other.namespaces.held.map(\.slotCounts)
+            && namespaces.held.elementsEqual(other.namespaces.held, by: { $0.keyLines == $1.keyLines })
             && namespaces.stubs.all == other.namespaces.stubs.all
             && namespaces.held.map(\.record) == other.namespaces.held.map(\.record) && storedState == other.storedState
             && namespaces.held.elementsEqual(other.namespaces.held, by: { $0.hasSameDeployments(as: $1) })
@@ -334,11 +335,11 @@ extension Temporal.WorkflowExecutionStatus {
     }
 }
 
-extension Array {
-    /// The index of the first element that `isBehind`, in an array in which those come last.
+extension RandomAccessCollection where Index == Int {
+    /// The index of the first element that `isBehind`, in a collection in which those come last.
     func partitioningIndex(where isBehind: (Element) -> Bool) -> Int {
-        var low = 0
-        var high = count
+        var low = startIndex
+        var high = endIndex
         while low < high {
             let middle = (low + high) / 2
             if isBehind(self[middle]) { high = middle } else { low = middle + 1 }

@@ -27,6 +27,7 @@ public final class Node {
         Nexus.self,
         Schedules.self,
         Messaging.self,
+        Objects.self,
         WorkflowPauses.self,
         WorkflowResets.self,
         WorkflowUpdates.self,

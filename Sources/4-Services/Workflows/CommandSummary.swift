@@ -128,6 +128,8 @@ package struct CommandSummary {
         case .startActivity(let command): concerns(command.run)
         case .advance(let command): concerns(command.run)
         case .completeWorkflowTask(let command): concerns(command.token.run)
+        case .grantKey(let command): concerns(command.run)
+        case .deleteObject(let command): destroys(command.objectID)
         case .finishStep(let command): concerns(command.token.run)
         case .failWorkflowTask(let command): concerns(command.token.run)
         case .endActivity(let command): concerns(command.target.token?.run)

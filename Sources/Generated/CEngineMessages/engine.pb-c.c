@@ -3868,6 +3868,186 @@ void   raftoral__engine__decided_step__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__decided_step__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__grant_key__init
+                     (Raftoral__Engine__GrantKey         *message)
+{
+  static const Raftoral__Engine__GrantKey init_value = RAFTORAL__ENGINE__GRANT_KEY__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__grant_key__get_packed_size
+                     (const Raftoral__Engine__GrantKey *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__grant_key__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__grant_key__pack
+                     (const Raftoral__Engine__GrantKey *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__grant_key__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__grant_key__pack_to_buffer
+                     (const Raftoral__Engine__GrantKey *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__grant_key__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__GrantKey *
+       raftoral__engine__grant_key__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__GrantKey *)
+     protobuf_c_message_unpack (&raftoral__engine__grant_key__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__grant_key__free_unpacked
+                     (Raftoral__Engine__GrantKey *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__grant_key__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__delete_object__init
+                     (Raftoral__Engine__DeleteObject         *message)
+{
+  static const Raftoral__Engine__DeleteObject init_value = RAFTORAL__ENGINE__DELETE_OBJECT__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__delete_object__get_packed_size
+                     (const Raftoral__Engine__DeleteObject *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__delete_object__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__delete_object__pack
+                     (const Raftoral__Engine__DeleteObject *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__delete_object__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__delete_object__pack_to_buffer
+                     (const Raftoral__Engine__DeleteObject *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__delete_object__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__DeleteObject *
+       raftoral__engine__delete_object__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__DeleteObject *)
+     protobuf_c_message_unpack (&raftoral__engine__delete_object__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__delete_object__free_unpacked
+                     (Raftoral__Engine__DeleteObject *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__delete_object__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__object_call__init
+                     (Raftoral__Engine__ObjectCall         *message)
+{
+  static const Raftoral__Engine__ObjectCall init_value = RAFTORAL__ENGINE__OBJECT_CALL__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__object_call__get_packed_size
+                     (const Raftoral__Engine__ObjectCall *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__object_call__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__object_call__pack
+                     (const Raftoral__Engine__ObjectCall *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__object_call__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__object_call__pack_to_buffer
+                     (const Raftoral__Engine__ObjectCall *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__object_call__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ObjectCall *
+       raftoral__engine__object_call__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ObjectCall *)
+     protobuf_c_message_unpack (&raftoral__engine__object_call__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__object_call__free_unpacked
+                     (Raftoral__Engine__ObjectCall *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__object_call__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__stored_object__init
+                     (Raftoral__Engine__StoredObject         *message)
+{
+  static const Raftoral__Engine__StoredObject init_value = RAFTORAL__ENGINE__STORED_OBJECT__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__stored_object__get_packed_size
+                     (const Raftoral__Engine__StoredObject *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__stored_object__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__stored_object__pack
+                     (const Raftoral__Engine__StoredObject *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__stored_object__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__stored_object__pack_to_buffer
+                     (const Raftoral__Engine__StoredObject *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__stored_object__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__StoredObject *
+       raftoral__engine__stored_object__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__StoredObject *)
+     protobuf_c_message_unpack (&raftoral__engine__stored_object__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__stored_object__free_unpacked
+                     (Raftoral__Engine__StoredObject *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__stored_object__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__heartbeat__init
                      (Raftoral__Engine__Heartbeat         *message)
 {
@@ -5629,7 +5809,7 @@ void   raftoral__engine__answer_step__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[91] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[93] =
 {
   {
     "start",
@@ -6723,6 +6903,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "grant_key",
+    600,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, grant_key),
+    &raftoral__engine__grant_key__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delete_object",
+    601,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, delete_object),
+    &raftoral__engine__delete_object__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -6751,6 +6955,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   29,   /* field[29] = delete */
   51,   /* field[51] = delete_endpoint */
   28,   /* field[28] = delete_namespace */
+  92,   /* field[92] = delete_object */
   34,   /* field[34] = delete_schedule */
   49,   /* field[49] = delete_standalone_activity */
   59,   /* field[59] = delete_standalone_operation */
@@ -6770,6 +6975,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   90,   /* field[90] = finish_step */
   77,   /* field[77] = forget_answers */
   80,   /* field[80] = forget_update */
+  91,   /* field[91] = grant_key */
   11,   /* field[11] = heartbeat */
   66,   /* field[66] = hold_run */
   64,   /* field[64] = import_run */
@@ -6817,7 +7023,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[23 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[24 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -6842,7 +7048,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 520, 88 },
   { 540, 89 },
   { 580, 90 },
-  { 0, 91 }
+  { 600, 91 },
+  { 0, 93 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -6852,10 +7059,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  91,
+  93,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  23,  raftoral__engine__execution_command__number_ranges,
+  24,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -14374,6 +14581,262 @@ const ProtobufCMessageDescriptor raftoral__engine__decided_step__descriptor =
   (ProtobufCMessageInit) raftoral__engine__decided_step__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__engine__grant_key__field_descriptors[1] =
+{
+  {
+    "run",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__GrantKey, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__grant_key__field_indices_by_name[] = {
+  0,   /* field[0] = run */
+};
+static const ProtobufCIntRange raftoral__engine__grant_key__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__grant_key__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.GrantKey",
+  "GrantKey",
+  "Raftoral__Engine__GrantKey",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__GrantKey),
+  1,
+  raftoral__engine__grant_key__field_descriptors,
+  raftoral__engine__grant_key__field_indices_by_name,
+  1,  raftoral__engine__grant_key__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__grant_key__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__delete_object__field_descriptors[2] =
+{
+  {
+    "object_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DeleteObject, object_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DeleteObject, version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__delete_object__field_indices_by_name[] = {
+  0,   /* field[0] = object_id */
+  1,   /* field[1] = version */
+};
+static const ProtobufCIntRange raftoral__engine__delete_object__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__delete_object__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.DeleteObject",
+  "DeleteObject",
+  "Raftoral__Engine__DeleteObject",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__DeleteObject),
+  2,
+  raftoral__engine__delete_object__field_descriptors,
+  raftoral__engine__delete_object__field_indices_by_name,
+  1,  raftoral__engine__delete_object__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__delete_object__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__object_call__field_descriptors[6] =
+{
+  {
+    "object_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ObjectCall, object_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "phase",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ObjectCall, phase),
+    &raftoral__engine__call_phase__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "place_milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ObjectCall, place_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "place_sequence",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ObjectCall, place_sequence),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "read_version",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ObjectCall, read_version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "joiners",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ObjectCall, n_joiners),
+    offsetof(Raftoral__Engine__ObjectCall, joiners),
+    &raftoral__engine__parent_execution__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__object_call__field_indices_by_name[] = {
+  5,   /* field[5] = joiners */
+  0,   /* field[0] = object_id */
+  1,   /* field[1] = phase */
+  2,   /* field[2] = place_milliseconds */
+  3,   /* field[3] = place_sequence */
+  4,   /* field[4] = read_version */
+};
+static const ProtobufCIntRange raftoral__engine__object_call__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__object_call__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ObjectCall",
+  "ObjectCall",
+  "Raftoral__Engine__ObjectCall",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ObjectCall),
+  6,
+  raftoral__engine__object_call__field_descriptors,
+  raftoral__engine__object_call__field_indices_by_name,
+  1,  raftoral__engine__object_call__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__object_call__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__stored_object__field_descriptors[3] =
+{
+  {
+    "version",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StoredObject, version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "changed_milliseconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StoredObject, changed_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "byte_count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StoredObject, byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__stored_object__field_indices_by_name[] = {
+  2,   /* field[2] = byte_count */
+  1,   /* field[1] = changed_milliseconds */
+  0,   /* field[0] = version */
+};
+static const ProtobufCIntRange raftoral__engine__stored_object__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__stored_object__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.StoredObject",
+  "StoredObject",
+  "Raftoral__Engine__StoredObject",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__StoredObject),
+  3,
+  raftoral__engine__stored_object__field_descriptors,
+  raftoral__engine__stored_object__field_indices_by_name,
+  1,  raftoral__engine__stored_object__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__stored_object__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__engine__heartbeat__field_descriptors[3] =
 {
   {
@@ -14759,7 +15222,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[81] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[83] =
 {
   {
     "run_id",
@@ -15733,6 +16196,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "object_call",
+    600,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, object_call),
+    &raftoral__engine__object_call__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "object",
+    601,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, standalone_case),
+    offsetof(Raftoral__Engine__ExecutionState, object),
+    &raftoral__engine__stored_object__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -15778,6 +16265,8 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   50,   /* field[50] = lingering_attempts */
   42,   /* field[42] = namespace */
   8,   /* field[8] = next_attempt */
+  82,   /* field[82] = object */
+  81,   /* field[81] = object_call */
   77,   /* field[77] = open_swift_steps */
   56,   /* field[56] = operation */
   53,   /* field[53] = operations */
@@ -15817,7 +16306,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   79,   /* field[79] = wait_marker_event_id */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[20 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[21 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -15839,7 +16328,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 540, 76 },
   { 560, 78 },
   { 580, 80 },
-  { 0, 81 }
+  { 600, 81 },
+  { 0, 83 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -15849,10 +16339,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  81,
+  83,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  20,  raftoral__engine__execution_state__number_ranges,
+  21,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -17828,7 +18318,7 @@ const ProtobufCMessageDescriptor raftoral__engine__forget_answers__descriptor =
   (ProtobufCMessageInit) raftoral__engine__forget_answers__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__child_end__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__engine__child_end__field_descriptors[3] =
 {
   {
     "run",
@@ -17854,15 +18344,29 @@ static const ProtobufCFieldDescriptor raftoral__engine__child_end__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "joiner_id",
+    600,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ChildEnd, joiner_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__child_end__field_indices_by_name[] = {
   1,   /* field[1] = event */
+  2,   /* field[2] = joiner_id */
   0,   /* field[0] = run */
 };
-static const ProtobufCIntRange raftoral__engine__child_end__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__child_end__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 600, 2 },
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__child_end__descriptor =
 {
@@ -17872,10 +18376,10 @@ const ProtobufCMessageDescriptor raftoral__engine__child_end__descriptor =
   "Raftoral__Engine__ChildEnd",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ChildEnd),
-  2,
+  3,
   raftoral__engine__child_end__field_descriptors,
   raftoral__engine__child_end__field_indices_by_name,
-  1,  raftoral__engine__child_end__number_ranges,
+  2,  raftoral__engine__child_end__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__child_end__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -19754,6 +20258,36 @@ const ProtobufCEnumDescriptor raftoral__engine__stub_task__descriptor =
   raftoral__engine__stub_task__enum_values_by_name,
   1,
   raftoral__engine__stub_task__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue raftoral__engine__call_phase__enum_values_by_number[3] =
+{
+  { "CALL_PHASE_DELAYED", "RAFTORAL__ENGINE__CALL_PHASE__CALL_PHASE_DELAYED", 0 },
+  { "CALL_PHASE_WAITING", "RAFTORAL__ENGINE__CALL_PHASE__CALL_PHASE_WAITING", 1 },
+  { "CALL_PHASE_GRANTED", "RAFTORAL__ENGINE__CALL_PHASE__CALL_PHASE_GRANTED", 2 },
+};
+static const ProtobufCIntRange raftoral__engine__call_phase__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex raftoral__engine__call_phase__enum_values_by_name[3] =
+{
+  { "CALL_PHASE_DELAYED", 0 },
+  { "CALL_PHASE_GRANTED", 2 },
+  { "CALL_PHASE_WAITING", 1 },
+};
+const ProtobufCEnumDescriptor raftoral__engine__call_phase__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.engine.CallPhase",
+  "CallPhase",
+  "Raftoral__Engine__CallPhase",
+  "raftoral.engine",
+  3,
+  raftoral__engine__call_phase__enum_values_by_number,
+  3,
+  raftoral__engine__call_phase__enum_values_by_name,
+  1,
+  raftoral__engine__call_phase__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
 static const ProtobufCEnumValue raftoral__engine__activity_outcome__enum_values_by_number[3] =

@@ -16074,7 +16074,7 @@ const ProtobufCMessageDescriptor raftoral__get_worker_limits_request__descriptor
   (ProtobufCMessageInit) raftoral__get_worker_limits_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_worker_limits_response__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__get_worker_limits_response__field_descriptors[7] =
 {
   {
     "history_events",
@@ -16148,9 +16148,22 @@ static const ProtobufCFieldDescriptor raftoral__get_worker_limits_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "has_objects",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetWorkerLimitsResponse, has_objects),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_worker_limits_response__field_indices_by_name[] = {
   5,   /* field[5] = finishes_steps */
+  6,   /* field[6] = has_objects */
   1,   /* field[1] = history_bytes */
   0,   /* field[0] = history_events */
   4,   /* field[4] = pauses_steps */
@@ -16160,7 +16173,7 @@ static const unsigned raftoral__get_worker_limits_response__field_indices_by_nam
 static const ProtobufCIntRange raftoral__get_worker_limits_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__get_worker_limits_response__descriptor =
 {
@@ -16170,7 +16183,7 @@ const ProtobufCMessageDescriptor raftoral__get_worker_limits_response__descripto
   "Raftoral__GetWorkerLimitsResponse",
   "raftoral",
   sizeof(Raftoral__GetWorkerLimitsResponse),
-  6,
+  7,
   raftoral__get_worker_limits_response__field_descriptors,
   raftoral__get_worker_limits_response__field_indices_by_name,
   1,  raftoral__get_worker_limits_response__number_ranges,

@@ -87,6 +87,8 @@ package enum AllEngineMessages {
         ChildFunction.self,
         ActivityTarget.self,
         DecidedStep.self,
+        ObjectCall.self,
+        StoredObject.self,
         Presence.self,
         HistoryPosition.self,
         ExecutionState.self,

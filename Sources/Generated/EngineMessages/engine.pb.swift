@@ -115,6 +115,34 @@ public enum StubTask: ProtobufEnum {
     }
 }
 
+public enum CallPhase: ProtobufEnum {
+    /// It has not joined the line of its key.
+    case delayed
+    case waiting
+    /// It holds the key until its end.
+    case granted
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .delayed
+        case 1: self = .waiting
+        case 2: self = .granted
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .delayed: 0
+        case .waiting: 1
+        case .granted: 2
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 /// How an attempt of an activity ended, as its worker says.
 public enum ActivityOutcome: ProtobufEnum {
     case completed
@@ -405,6 +433,8 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case dismissFailure(ExecutionCommand.DismissFailure)
     case announceCode(ExecutionCommand.AnnounceCode)
     case finishStep(ExecutionCommand.FinishStep)
+    case grantKey(ExecutionCommand.GrantKey)
+    case deleteObject(ExecutionCommand.DeleteObject)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -513,6 +543,8 @@ extension ExecutionCommand: ProtobufMessage {
         case 520: self = .dismissFailure(try FieldReader.present(raw.pointee.dismiss_failure, "raftoral.engine.ExecutionCommand.dismiss_failure"))
         case 540: self = .announceCode(try FieldReader.present(raw.pointee.announce_code, "raftoral.engine.ExecutionCommand.announce_code"))
         case 580: self = .finishStep(try FieldReader.present(raw.pointee.finish_step, "raftoral.engine.ExecutionCommand.finish_step"))
+        case 600: self = .grantKey(try FieldReader.present(raw.pointee.grant_key, "raftoral.engine.ExecutionCommand.grant_key"))
+        case 601: self = .deleteObject(try FieldReader.present(raw.pointee.delete_object, "raftoral.engine.ExecutionCommand.delete_object"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -520,6 +552,8 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .deleteObject(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(601, since: mark) }
+        case .grantKey(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(600, since: mark) }
         case .finishStep(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(580, since: mark) }
         case .announceCode(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(540, since: mark) }
         case .dismissFailure(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(520, since: mark) }
@@ -4643,6 +4677,191 @@ extension DecidedStep: ProtobufMessage {
 }
 
 extension ExecutionCommand {
+    /// Gives the key of an object to this call, if the key is free and the call is the next one.
+    public struct GrantKey: Equatable, Sendable {
+        public var run: LogIndex
+
+        public init(run: LogIndex = 0) {
+            self.run = run
+        }
+    }
+}
+
+extension ExecutionCommand.GrantKey: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__GrantKey
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__grant_key__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.GrantKey.run"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+    }
+}
+
+extension ExecutionCommand {
+    public struct DeleteObject: Equatable, Sendable {
+        public var objectID: String
+        public var version: String
+
+        public init(objectID: String = "", version: String = "") {
+            self.objectID = objectID
+            self.version = version
+        }
+    }
+}
+
+extension ExecutionCommand.DeleteObject: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__DeleteObject
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__delete_object__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            objectID: try FieldReader.text(raw.pointee.object_id, "raftoral.engine.DeleteObject.object_id"),
+            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.DeleteObject.version"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.version.isEmpty { writer.text(2, self.version) }
+        if !self.objectID.isEmpty { writer.text(1, self.objectID) }
+    }
+}
+
+public struct ObjectCall: ComparedByEncoding {
+    @usableFromInline final class Fields: @unchecked Sendable {
+        @usableFromInline var objectID: String
+        @usableFromInline var phase: CallPhase
+        @usableFromInline var placeMilliseconds: Int64
+        @usableFromInline var placeSequence: Int64
+        @usableFromInline var readVersion: String
+        @usableFromInline var joiners: [ParentExecution]
+        init(objectID: String, phase: CallPhase, placeMilliseconds: Int64, placeSequence: Int64, readVersion: String, joiners: [ParentExecution]) {
+            self.objectID = objectID
+            self.phase = phase
+            self.placeMilliseconds = placeMilliseconds
+            self.placeSequence = placeSequence
+            self.readVersion = readVersion
+            self.joiners = joiners
+        }
+    }
+
+    @usableFromInline var _fields: Fields
+    @inlinable public var objectID: String {
+        _read { yield _fields.objectID }
+        _modify { _own(); yield &_fields.objectID }
+    }
+    @inlinable public var phase: CallPhase {
+        _read { yield _fields.phase }
+        _modify { _own(); yield &_fields.phase }
+    }
+    /// These two order the calls that wait for a key.
+    @inlinable public var placeMilliseconds: Int64 {
+        _read { yield _fields.placeMilliseconds }
+        _modify { _own(); yield &_fields.placeMilliseconds }
+    }
+    @inlinable public var placeSequence: Int64 {
+        _read { yield _fields.placeSequence }
+        _modify { _own(); yield &_fields.placeSequence }
+    }
+    /// Of the state that came with the key; empty: there was none.
+    @inlinable public var readVersion: String {
+        _read { yield _fields.readVersion }
+        _modify { _own(); yield &_fields.readVersion }
+    }
+    /// The workflows that await it besides its parent.
+    @inlinable public var joiners: [ParentExecution] {
+        _read { yield _fields.joiners }
+        _modify { _own(); yield &_fields.joiners }
+    }
+
+    public init(objectID: String = "", phase: CallPhase = .delayed, placeMilliseconds: Int64 = 0, placeSequence: Int64 = 0, readVersion: String = "", joiners: [ParentExecution] = []) {
+        _fields = Fields(objectID: objectID, phase: phase, placeMilliseconds: placeMilliseconds, placeSequence: placeSequence, readVersion: readVersion, joiners: joiners)
+    }
+
+    @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(objectID: _fields.objectID, phase: _fields.phase, placeMilliseconds: _fields.placeMilliseconds, placeSequence: _fields.placeSequence, readVersion: _fields.readVersion, joiners: _fields.joiners) }
+}
+
+extension ObjectCall: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__ObjectCall
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__object_call__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.ObjectCall" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__object_call__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            objectID: try FieldReader.text(raw.pointee.object_id, "raftoral.engine.ObjectCall.object_id"),
+            phase: CallPhase(rawValue: Int32(truncatingIfNeeded: raw.pointee.phase.rawValue)),
+            placeMilliseconds: raw.pointee.place_milliseconds,
+            placeSequence: raw.pointee.place_sequence,
+            readVersion: try FieldReader.text(raw.pointee.read_version, "raftoral.engine.ObjectCall.read_version"),
+            joiners: try FieldReader.list(raw.pointee.n_joiners, raw.pointee.joiners) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ObjectCall.joiners") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.joiners.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
+        if !self.readVersion.isEmpty { writer.text(5, self.readVersion) }
+        if self.placeSequence != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.placeSequence)) }
+        if self.placeMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.placeMilliseconds)) }
+        if self.phase.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.phase.rawValue)) }
+        if !self.objectID.isEmpty { writer.text(1, self.objectID) }
+    }
+}
+
+/// The state of an object. The event of its run has the value.
+public struct StoredObject: ComparedByEncoding {
+    public var version: String
+    public var changedMilliseconds: Int64
+    public var byteCount: Int64
+
+    public init(version: String = "", changedMilliseconds: Int64 = 0, byteCount: Int64 = 0) {
+        self.version = version
+        self.changedMilliseconds = changedMilliseconds
+        self.byteCount = byteCount
+    }
+}
+
+extension StoredObject: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__StoredObject
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__stored_object__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.StoredObject" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__stored_object__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.StoredObject.version"),
+            changedMilliseconds: raw.pointee.changed_milliseconds,
+            byteCount: raw.pointee.byte_count)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.byteCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.byteCount)) }
+        if self.changedMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.changedMilliseconds)) }
+        if !self.version.isEmpty { writer.text(1, self.version) }
+    }
+}
+
+extension ExecutionCommand {
     public struct Heartbeat: Equatable, Sendable {
         public var target: ActivityTarget
         public var details: [UInt8]
@@ -4955,6 +5174,8 @@ public struct ExecutionState: ComparedByEncoding {
     public var waitMarkerEventID: Int64
     /// Likewise.
     public var decidedStep: Optional<DecidedStep>
+    /// Likewise. None: the run is no call of an object.
+    public var objectCall: Optional<ObjectCall>
     /// The last completions from other groups that its chain has taken.
     public var takenDeliveries: [Int64]
     public var standalone: Optional<Standalone>
@@ -4980,7 +5201,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], sdkFormat: UInt32 = 0, waitMarkerEventID: Int64 = 0, decidedStep: DecidedStep? = nil, takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], sdkFormat: UInt32 = 0, waitMarkerEventID: Int64 = 0, decidedStep: DecidedStep? = nil, objectCall: ObjectCall? = nil, takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -5049,6 +5270,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.sdkFormat = sdkFormat
         self.waitMarkerEventID = waitMarkerEventID
         self.decidedStep = decidedStep
+        self.objectCall = objectCall
         self.takenDeliveries = takenDeliveries
         self.standalone = standalone
         self.failedActivities = failedActivities
@@ -5080,6 +5302,7 @@ extension ExecutionState {
     public indirect enum Standalone: Equatable, Sendable {
         case activity(StandaloneActivity)
         case operation(StandaloneOperation)
+        case object(StoredObject)
     }
 }
 
@@ -5166,6 +5389,7 @@ extension ExecutionState: ProtobufMessage {
             sdkFormat: raw.pointee.sdk_format,
             waitMarkerEventID: raw.pointee.wait_marker_event_id,
             decidedStep: try FieldReader.message(raw.pointee.decided_step),
+            objectCall: try FieldReader.message(raw.pointee.object_call),
             takenDeliveries: FieldReader.numbers(raw.pointee.n_taken_deliveries, raw.pointee.taken_deliveries),
             standalone: try Standalone.load(raw),
             failedActivities: try FieldReader.list(raw.pointee.n_failed_activities, raw.pointee.failed_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.failed_activities") },
@@ -5182,6 +5406,11 @@ extension ExecutionState: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        switch self.standalone {
+        case .object(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(601, since: mark) }
+        default: break
+        }
+        if let value = self.objectCall { do { let mark = writer.count; value.write(to: &writer); writer.header(600, since: mark) } }
         if let value = self.decidedStep { do { let mark = writer.count; value.write(to: &writer); writer.header(580, since: mark) } }
         if self.waitMarkerEventID != 0 { writer.varint(561, UInt64(truncatingIfNeeded: self.waitMarkerEventID)) }
         if self.sdkFormat != 0 { writer.varint(560, UInt64(truncatingIfNeeded: self.sdkFormat)) }
@@ -5301,6 +5530,7 @@ extension ExecutionState.Standalone {
         switch raw.pointee.standalone_case.rawValue {
         case 70: .activity(try FieldReader.present(raw.pointee.activity, "raftoral.engine.ExecutionState.activity"))
         case 110: .operation(try FieldReader.present(raw.pointee.operation, "raftoral.engine.ExecutionState.operation"))
+        case 601: .object(try FieldReader.present(raw.pointee.object, "raftoral.engine.ExecutionState.object"))
         default: nil
         }
     }
@@ -6525,10 +6755,13 @@ public struct ChildEnd: ComparedByEncoding {
     public var run: LogIndex
     /// For its history.
     public var event: Temporal.HistoryEvent
+    /// From protocol level 10 on: the workflow of `run`, if that has joined a call.
+    public var joinerID: String
 
-    public init(run: LogIndex = 0, event: Temporal.HistoryEvent) {
+    public init(run: LogIndex = 0, event: Temporal.HistoryEvent, joinerID: String = "") {
         self.run = run
         self.event = event
+        self.joinerID = joinerID
     }
 }
 
@@ -6548,11 +6781,13 @@ extension ChildEnd: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.ChildEnd.run"),
-            event: try FieldReader.messageOrBlank(raw.pointee.event))
+            event: try FieldReader.messageOrBlank(raw.pointee.event),
+            joinerID: try FieldReader.text(raw.pointee.joiner_id, "raftoral.engine.ChildEnd.joiner_id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.joinerID.isEmpty { writer.text(600, self.joinerID) }
         do { let mark = writer.count; self.event.write(to: &writer); writer.header(2, since: mark) }
         if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }

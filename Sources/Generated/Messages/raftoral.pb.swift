@@ -4918,14 +4918,17 @@ public struct GetWorkerLimitsResponse: WireMessage {
     public var pausesSteps: Bool
     /// StepService.FinishStep is served.
     public var finishesSteps: Bool
+    /// The namespace takes calls of objects.
+    public var hasObjects: Bool
 
-    public init(historyEvents: Int64 = 0, historyBytes: Int64 = 0, payloadBytes: Int64 = 0, takesStreams: Bool = false, pausesSteps: Bool = false, finishesSteps: Bool = false) {
+    public init(historyEvents: Int64 = 0, historyBytes: Int64 = 0, payloadBytes: Int64 = 0, takesStreams: Bool = false, pausesSteps: Bool = false, finishesSteps: Bool = false, hasObjects: Bool = false) {
         self.historyEvents = historyEvents
         self.historyBytes = historyBytes
         self.payloadBytes = payloadBytes
         self.takesStreams = takesStreams
         self.pausesSteps = pausesSteps
         self.finishesSteps = finishesSteps
+        self.hasObjects = hasObjects
     }
 }
 
@@ -4949,11 +4952,13 @@ extension GetWorkerLimitsResponse: ProtobufMessage {
             payloadBytes: raw.pointee.payload_bytes,
             takesStreams: raw.pointee.takes_streams != 0,
             pausesSteps: raw.pointee.pauses_steps != 0,
-            finishesSteps: raw.pointee.finishes_steps != 0)
+            finishesSteps: raw.pointee.finishes_steps != 0,
+            hasObjects: raw.pointee.has_objects != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.hasObjects { writer.varint(7, self.hasObjects ? 1 : 0) }
         if self.finishesSteps { writer.varint(6, self.finishesSteps ? 1 : 0) }
         if self.pausesSteps { writer.varint(5, self.pausesSteps ? 1 : 0) }
         if self.takesStreams { writer.varint(4, self.takesStreams ? 1 : 0) }

@@ -2870,7 +2870,8 @@ class GetWorkerLimitsResponse(_Base):
     takes_streams: bool
     pauses_steps: bool
     finishes_steps: bool
-    def __init__(self, *, history_events: int | None = ..., history_bytes: int | None = ..., payload_bytes: int | None = ..., takes_streams: bool | None = ..., pauses_steps: bool | None = ..., finishes_steps: bool | None = ...) -> None: ...
+    has_objects: bool
+    def __init__(self, *, history_events: int | None = ..., history_bytes: int | None = ..., payload_bytes: int | None = ..., takes_streams: bool | None = ..., pauses_steps: bool | None = ..., finishes_steps: bool | None = ..., has_objects: bool | None = ...) -> None: ...
 
 class ListLimitsRequest(_Base):
     namespace: str
@@ -2983,6 +2984,46 @@ class StepResult(_Base):
     data: bytes
     def __init__(self, *, metadata: Mapping[str, bytes] | None = ..., data: bytes | None = ...) -> None: ...
 
+class ReadObjectRequest(_Base):
+    namespace: str
+    object_class: str
+    key: str
+    def __init__(self, *, namespace: str | None = ..., object_class: str | None = ..., key: str | None = ...) -> None: ...
+
+class ReadObjectResponse(_Base):
+    state: Final[ObjectValue]
+    version: str
+    changed_milliseconds: int
+    def __init__(self, *, state: ObjectValue | _Fields | None = ..., version: str | None = ..., changed_milliseconds: int | None = ...) -> None: ...
+
+class ObjectValue(_Base):
+    metadata: Final[ScalarMap[str, bytes]]
+    data: bytes
+    def __init__(self, *, metadata: Mapping[str, bytes] | None = ..., data: bytes | None = ...) -> None: ...
+
+class ListObjectsRequest(_Base):
+    namespace: str
+    object_class: str
+    key_prefix: str
+    only_busy: bool
+    page_size: int
+    page_token: str
+    def __init__(self, *, namespace: str | None = ..., object_class: str | None = ..., key_prefix: str | None = ..., only_busy: bool | None = ..., page_size: int | None = ..., page_token: str | None = ...) -> None: ...
+
+class ListObjectsResponse(_Base):
+    objects: Final[RepeatedCompositeFieldContainer[ListedObject]]
+    next_page_token: str
+    page_size: int
+    def __init__(self, *, objects: Iterable[ListedObject | _Fields] | None = ..., next_page_token: str | None = ..., page_size: int | None = ...) -> None: ...
+
+class ListedObject(_Base):
+    object_class: str
+    key: str
+    state_byte_count: int
+    changed_milliseconds: int
+    open_call_count: int
+    def __init__(self, *, object_class: str | None = ..., key: str | None = ..., state_byte_count: int | None = ..., changed_milliseconds: int | None = ..., open_call_count: int | None = ...) -> None: ...
+
 LockTimeSkipping: Final[Method[LockTimeSkippingRequest, LockTimeSkippingResponse]]
 UnlockTimeSkipping: Final[Method[UnlockTimeSkippingRequest, UnlockTimeSkippingResponse]]
 Sleep: Final[Method[SleepRequest, SleepResponse]]
@@ -3027,3 +3068,5 @@ GetWaits: Final[Method[GetWaitsRequest, GetWaitsResponse]]
 FinishStep: Final[Method[FinishStepRequest, FinishStepResponse]]
 GetPausedSteps: Final[Method[GetPausedStepsRequest, GetPausedStepsResponse]]
 AnswerStep: Final[Method[AnswerStepRequest, AnswerStepResponse]]
+ReadObject: Final[Method[ReadObjectRequest, ReadObjectResponse]]
+ListObjects: Final[Method[ListObjectsRequest, ListObjectsResponse]]

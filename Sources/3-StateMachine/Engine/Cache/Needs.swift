@@ -94,6 +94,7 @@ extension ExecutionMachine {
         let time = max(milliseconds, newestMilliseconds)
         let run = command.runTarget.name(in: namespace.number).flatMap { need($0, at: time, &needs) }
         if let run { _ = affordable(command.receivers(from: run), beside: run) { need($0, at: time, &needs) } }
+        for name in objects.companions(of: command.runTarget, run, in: namespace) { need(name, at: time, &needs) }
         command.collectNeeds(in: namespace, of: self, at: time, &needs)
     }
 

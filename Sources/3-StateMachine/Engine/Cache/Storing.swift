@@ -26,6 +26,7 @@ package struct StoredTotals {
     package var oldestEnds: [Namespace.Number: Int64?] = [:]
     package var owners: [(run: LogIndex, owner: RunOwner)] = []
     package var slots: [(namespace: Namespace.Number, slot: Slot, isOfRuns: Bool, count: Int)] = []
+    package var hasObjects = false
     package var firstDeadline: ExecutionMachine.Deadline?
 
     package init() {}
@@ -123,7 +124,7 @@ extension ExecutionMachine {
 
     /// - Parameter runs: below level 7, those that entries can find.
     package func restore(_ totals: StoredTotals, remembering runs: [Execution]) {
-        cache.isComplete = totals.runningCounts.isEmpty && totals.endedCounts.isEmpty
+        cache.isComplete = totals.runningCounts.isEmpty && totals.endedCounts.isEmpty && !totals.hasObjects
         for (number, count) in totals.runningCounts {
             guard let namespace = namespaces[held: number] else { continue }
             namespace.runningCount = count
@@ -232,6 +233,12 @@ extension Execution {
         history.insert(events)
         defer { history = copy }
         return body()
+    }
+
+    /// The next batch deletes the stored events, and reports their size.
+    func replaceHistory(by new: EventLog) {
+        namespace?.storedByteCount -= Int64(history.suffix(from: storedEventCount + 1).bytes.count)
+        (history, storedEventCount, countedHistoryByteCount) = (new, 0, 0)
     }
 
     package func takeUnstored(isRemembered: Bool = false) -> StoredExecution {

@@ -87,7 +87,8 @@ extension ExecutionMachine {
             start.inherited
             ?? parent?.version.inheritedVersioning(forRunOn: queue, withOneTime: rules.inheritsOneTimeOverrides)
         guard let override = try scope.checked(start.request.versioningOverride, on: queue, pin: .unversioned) else {
-            return inherited
+            // A call that starts the next one would keep its build forever.
+            return objects.isCall(start.request) ? nil : inherited
         }
         return RunVersioning(forced: override)
     }

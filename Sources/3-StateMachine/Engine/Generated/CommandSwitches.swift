@@ -98,6 +98,8 @@ extension ExecutionCommand {
         case .dismissFailure(let command): type(of: command).requiredLevel
         case .announceCode(let command): type(of: command).requiredLevel
         case .finishStep(let command): type(of: command).requiredLevel
+        case .grantKey(let command): type(of: command).requiredLevel
+        case .deleteObject(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -193,6 +195,8 @@ extension ExecutionCommand {
         case .dismissFailure(let command): command.runTarget
         case .announceCode(let command): command.runTarget
         case .finishStep(let command): command.runTarget
+        case .grantKey(let command): command.runTarget
+        case .deleteObject(let command): command.runTarget
         }
     }
     var needsNamespace: Bool {
@@ -288,6 +292,8 @@ extension ExecutionCommand {
         case .dismissFailure(let command): command.needsNamespace
         case .announceCode(let command): command.needsNamespace
         case .finishStep(let command): command.needsNamespace
+        case .grantKey(let command): command.needsNamespace
+        case .deleteObject(let command): command.needsNamespace
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -383,6 +389,8 @@ extension ExecutionCommand {
         case .dismissFailure(let command): command.receivers(from: run)
         case .announceCode(let command): command.receivers(from: run)
         case .finishStep(let command): command.receivers(from: run)
+        case .grantKey(let command): command.receivers(from: run)
+        case .deleteObject(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -478,6 +486,8 @@ extension ExecutionCommand {
         case .dismissFailure(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .announceCode(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .finishStep(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .grantKey(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .deleteObject(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -573,6 +583,8 @@ extension ExecutionCommand {
         case .dismissFailure(let command): command.expectedTasks
         case .announceCode(let command): command.expectedTasks
         case .finishStep(let command): command.expectedTasks
+        case .grantKey(let command): command.expectedTasks
+        case .deleteObject(let command): command.expectedTasks
         }
     }
     package var traits: CommandTraits {
@@ -668,6 +680,8 @@ extension ExecutionCommand {
         case .dismissFailure(let command): command.traits
         case .announceCode(let command): command.traits
         case .finishStep(let command): command.traits
+        case .grantKey(let command): command.traits
+        case .deleteObject(let command): command.traits
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -763,6 +777,8 @@ extension ExecutionCommand {
         case .dismissFailure(let command): try command.apply(in: engine, &change)
         case .announceCode(let command): try command.apply(in: engine, &change)
         case .finishStep(let command): try command.apply(in: engine, &change)
+        case .grantKey(let command): try command.apply(in: engine, &change)
+        case .deleteObject(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil, followsTimeGap: Bool = false) -> Self {
@@ -1037,5 +1053,11 @@ extension ExecutionCommand {
     }
     @inlinable package static func finishStep(token: TaskToken, identity: String = "", result: [UInt8] = [], stickyQueue: String = "", decisions: Temporal.RespondWorkflowTaskCompletedRequest? = nil, functions: [ChildFunction] = [], lastEventID: Int64 = 0) -> Self {
         .finishStep(.init(token: token, identity: identity, result: result, stickyQueue: stickyQueue, decisions: decisions, functions: functions, lastEventID: lastEventID))
+    }
+    @inlinable package static func grantKey(run: LogIndex = 0) -> Self {
+        .grantKey(.init(run: run))
+    }
+    @inlinable package static func deleteObject(objectID: String = "", version: String = "") -> Self {
+        .deleteObject(.init(objectID: objectID, version: version))
     }
 }

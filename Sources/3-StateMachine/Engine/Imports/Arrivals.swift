@@ -143,11 +143,10 @@ private struct ArrivingRun {
         state.parent?.run = run.state.parent?.run ?? 0
         state.firstGroup = run.id.group
         run.version.passCounts(to: &state)
-        // The batch that deletes the stored events reports their size.
-        engine.scope.storedByteCount -= Int64(run.history.suffix(from: run.storedEventCount + 1).bytes.count)
         engine.update(run, &change) { [state, history] run, _ in
             run.signals.keepSignalIDs(last: 0)
-            (run.state, run.history, run.storedEventCount, run.countedHistoryByteCount) = (state, history, 0, 0)
+            run.state = state
+            run.replaceHistory(by: history)
             run.reduceParts((), Parts.Load())
             run.didChangeRequest()
         }

@@ -57,9 +57,13 @@ package struct Deliveries {
     }
 
     private func mustWait(_ message: OutgoingMessage, of sender: Execution, at now: Int64) -> Bool {
-        if case .startChild = message.content { return engine.scope.awaitsLimits }
+        if case .startChild(let child) = message.content { return mustWait(child) }
         guard case .signal(let signal) = message.content else { return false }
         return mustWait(signal, of: sender.asSender(of: message), sender.reset.awaitedFamily, at: now)
+    }
+
+    func mustWait(_ child: Temporal.StartChildWorkflowExecutionCommandAttributes) -> Bool {
+        engine.scope.awaitsLimits || engine.objects.delays(child)
     }
 
     /// A signal waits for the end of a protected task, and for the rest of the repair that has reset its sender.
@@ -133,7 +137,9 @@ package struct Deliveries {
         var request = child.request
         request.requestID = "\(parent.execution.runID)/\(parent.initiatedEventID)"
         request.userMetadata = message.userMetadata
-        if request.priority.isEmpty || engine.rules.obeysAllFields {
+        if engine.objects.isCall(request) {
+            guard request.takeDelayFromHeader() else { return MessageAnswer(outcome: .refused) }
+        } else if request.priority.isEmpty || engine.rules.obeysAllFields {
             request.priority = Temporal.Priority.merge(request.priority, into: parentPriority)
         }
         let start = ExecutionCommand.Start(
@@ -196,7 +202,7 @@ package struct Deliveries {
     ) -> MessageAnswer {
         guard isKnown(signal.namespace) else { return MessageAnswer(outcome: .namespaceNotFound) }
         guard let receiver = receiver(signal.execution, childOnly: signal.childWorkflowOnly, of: sender),
-            receiver.isRunning
+            receiver.isRunning, !receiver.call.refuses(signal: signal.signalName)
         else { return MessageAnswer(outcome: .notFound) }
         let event = Temporal.WorkflowExecutionSignaledEventAttributes(
             signalName: signal.signalName, input: signal.input, identity: ExecutionMachine.identity,

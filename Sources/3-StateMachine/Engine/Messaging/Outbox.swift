@@ -148,13 +148,17 @@ package struct OutboxPart: RunPart {
     /// The receivers of the first messages, as far as one entry can deliver them: it starts one child at most.
     func receivers(of messages: some Sequence<OutgoingMessage.Content>) -> [RunName] {
         var (found, hasChild): ([RunName], Bool) = ([], false)
+        var calledObject: String?
         for message in messages.prefix(Deliveries.deliveryCountMax) where foreignHash(of: message) == nil {
-            if case .startChild = message {
+            if case .startChild(let child) = message {
                 if hasChild { break }
                 hasChild = true
+                calledObject = ObjectID.text(ofCall: child.workflowID)
             }
             found += names(for: message)
         }
+        // With the state, a call gets a free key at once.
+        if let calledObject { found.append(.state(of: calledObject, in: run.state.namespace)) }
         return found
     }
 

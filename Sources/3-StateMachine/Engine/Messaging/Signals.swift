@@ -36,6 +36,9 @@ package struct SignalPart: RunPart {
     func receive(
         _ request: Temporal.SignalWorkflowExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
+        if run.call.refuses(signal: request.signalName) {
+            throw .invalid("only the cluster sends the signal '\(request.signalName)' to a call: choose another name")
+        }
         let isRemembered = !request.requestID.isEmpty && !change.injectedBugs.forgetsSignals
         if isRemembered {
             if knows(request.requestID, change.rules) { return .done }

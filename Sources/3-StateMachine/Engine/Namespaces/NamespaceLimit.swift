@@ -12,6 +12,7 @@ package enum NamespaceLimit: String, CaseIterable, Sendable {
     case signals
     case updates
     case openUpdates = "open_updates"
+    case keyBacklog = "key_backlog"
 
     /// The default of a quota is 0, which stands for none.
     package var defaultValue: Int64 {
@@ -23,6 +24,7 @@ package enum NamespaceLimit: String, CaseIterable, Sendable {
         case .signals: Int64(SignalPart.signalCountMax)
         case .updates: Int64(UpdatePart.updateCountMax)
         case .openUpdates: Int64(UpdatePart.openUpdateCountMax)
+        case .keyBacklog: Int64(KeyLines.keyBacklogCountMax)
         }
     }
 
@@ -39,6 +41,7 @@ package enum NamespaceLimit: String, CaseIterable, Sendable {
         case .signals: 1...40_000
         case .updates: 1...4_000
         case .openUpdates: 1...100
+        case .keyBacklog: 1...Int64(KeyLines.openCallCountMax)
         }
     }
 

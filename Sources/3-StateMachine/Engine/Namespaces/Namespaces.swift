@@ -18,6 +18,7 @@ public final class Namespace {
     var oldestUnseenEndMilliseconds = Int64.max
 
     package internal(set) var slotCounts = SlotCounts()
+    package internal(set) var keyLines = KeyLines()
     /// Only the leader of a shard with limits has them. They are not replicated.
     package var usageNotes: UsageNotes?
     /// Nil while the namespace has no deployments and no pinned runs.
@@ -84,6 +85,8 @@ public final class Namespaces {
     package internal(set) var settingsChangeCount = 0
     /// False saves the leader from looking for limits whose runs are being counted. Not replicated.
     package var mayBeCounting = true
+    /// No other namespace has a free key that a call waits for. Not replicated.
+    var withFreeKeys: Set<Namespace.Number> = []
     /// The earliest time at which a namespace has runs to delete.
     package private(set) var purgeMilliseconds: Int64?
     /// The namespaces for which an admin has set a quota or a limit, in the order of their numbers.
@@ -373,6 +376,7 @@ extension ExecutionMachine {
             return false
         }
         if run.isRunning { return true }
+        if run.kind == .object { return !run.state.isDeleted }
         let isRetained = !run.state.isDeleted && run.state.closedMilliseconds >= namespace.expiry(at: milliseconds)
         return isRetained || run.state.hasWorkAfterEnd
     }

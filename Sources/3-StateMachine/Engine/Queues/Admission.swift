@@ -52,7 +52,8 @@ package struct SlotPart: RunPart {
     private static let keyByteCountMax = 100
 
     private var type: String { run.state.request.workflowType.name }
-    private var limit: QueueSettings? { run.namespace?.settings(.admission, type) }
+    /// A call of an object waits only for its key.
+    private var limit: QueueSettings? { run.call.isOne ? nil : run.namespace?.settings(.admission, type) }
 
     /// Names the limit for people. Nil unless the run waits for one.
     package var awaitedLimit: String? {

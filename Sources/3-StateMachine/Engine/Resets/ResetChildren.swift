@@ -127,6 +127,12 @@ extension Resets {
             run.children.didEnd(end, &change)
             return nil
         }
+        if last.call.isOne {
+            let caller = ParentExecution(
+                run: run.id.index, initiatedEventID: child.initiatedEventID, execution: run.execution)
+            engine.update(last, &change) { $0.call.join(caller, &$1) }
+            return nil
+        }
         link(last, to: run.id.index, initiatedBy: child.initiatedEventID, &change)
         return nil
     }
@@ -137,6 +143,11 @@ extension Resets {
         switch lastRun(
             of: child.execution, from: adoption.runID, in: engine.scope, followsIndexes: false, engine.lookUp)
         {
+        case .found(let last) where last.call.isOne:
+            var caller = parent
+            caller.initiatedEventID = child.initiatedEventID
+            engine.update(last, &change) { $0.call.join(caller, &$1) }
+            return MessageAnswer(outcome: .done)
         case .found(let last)
         where last.state.parent?.execution.workflowID.isExactly(parent.execution.workflowID) == true:
             link(last, to: parent.run, initiatedBy: child.initiatedEventID, &change)

@@ -9,7 +9,9 @@ extension Execution {
 
     private var nextDeadline: Int64 {
         var next = state.expiresMilliseconds > 0 ? state.expiresMilliseconds : .max
-        if state.firstTaskMilliseconds > 0, workflowTask.phase == .idle, !waitsForLimit, !isPaused, !awaitsParent {
+        if state.firstTaskMilliseconds > 0, workflowTask.phase == .idle, !waitsForLimit, !isPaused, !awaitsParent,
+            !call.waitsForKey
+        {
             next = min(next, state.firstTaskMilliseconds)
         }
         return reduceParts(next, Parts.Deadline())

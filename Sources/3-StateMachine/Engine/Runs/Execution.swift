@@ -51,6 +51,7 @@ public final class Execution {
     var operationMemory = OperationPart.Memory()
     var slotMemory = SlotPart.Memory()
     var versionMemory = VersionPart.Memory()
+    var callMemory = CallPart.Memory()
     var swiftMemory = SwiftPart.Memory()
     /// The `Rebuild.flaw` of the reset that has made the run.
     var resetMemory: String?
@@ -227,9 +228,10 @@ public final class Execution {
             .workflowExecutionCancelRequested(
                 cause: request.reason, externalInitiatedEventID: initiatedEventID, externalWorkflowExecution: other,
                 identity: request.identity), links: request.links, &change)
-        // A run that waits for a limit has not begun either. Nor has a Swift run that was paused before its time or its slot.
+        // A run that waits for a limit or a key has not begun either. Nor has a Swift run that was paused before its time or its slot.
         let hasNotBegun =
-            waitsForLimit || isSwiftWorkflow && isPaused && state.firstTaskMilliseconds > 0 && !awaitsParent
+            waitsForLimit || call.lacksKey
+            || isSwiftWorkflow && isPaused && state.firstTaskMilliseconds > 0 && !awaitsParent
         if hasNotBegun, change.rules.cancelsWaitingRuns { close(.canceled, .workflowExecutionCanceled(), change) }
         return .done
     }

@@ -9,7 +9,9 @@ extension ExecutionMachine {
         guard cache.isComplete else { return nil }
         for namespace in namespaces.held {
             var (running, slots, versions) = (0, SlotCounts(), [VersionUse: Int]())
+            var lines = KeyLines()
             for run in cache.unorderedRuns where run.namespace === namespace && run.isInSums {
+                if let objectID = run.call.objectID { lines.replace(nil, by: run.call.place, of: objectID) }
                 if run.isStray, !namespace.hasStrays { return "run \(run.id) is outside the range of its shard" }
                 if run.isRunning { running += 1 }
                 for (slot, isOfRuns) in run.slot.counted { slots.add(1, to: slot, isOfRuns: isOfRuns) }
@@ -18,6 +20,7 @@ extension ExecutionMachine {
             let problem =
                 difference("the running count", namespace.runningCount, running)
                 ?? difference("the slot count", namespace.slotCounts, slots)
+                ?? difference("the order of calls", namespace.keyLines, lines)
                 ?? difference("the version count", namespace.deployments?.runCounts ?? [:], versions)
             if let problem { return "namespace '\(namespace.name)': \(problem)" }
         }

@@ -7,6 +7,8 @@ public enum RunKind: UInt32, CaseIterable, Sendable {
     case activity
     /// A Nexus operation without a workflow.
     case operation
+    /// The state of an object.
+    case object
 
     /// For messages.
     package var noun: String {
@@ -14,10 +16,16 @@ public enum RunKind: UInt32, CaseIterable, Sendable {
         case .workflow: "workflow"
         case .activity: "activity"
         case .operation: "operation"
+        case .object: "object"
         }
     }
 
     package func section(of namespace: Namespace.Number) -> RunSection { rawValue << RunSection.kindShift | namespace }
+
+    /// The sections whose runs begin, end and expire.
+    package static func retainedSections(of namespace: Namespace.Number) -> [RunSection] {
+        sections(of: namespace).filter { $0.kind != .object }
+    }
 
     package static func sections(of namespace: Namespace.Number) -> [RunSection] {
         allCases.map { $0.section(of: namespace) }
@@ -42,6 +50,7 @@ extension ExecutionState {
         case nil: .workflow
         case .activity: .activity
         case .operation: .operation
+        case .object: .object
         }
     }
 

@@ -90,6 +90,7 @@ extension Execution {
         visitor.visit(reset, &value)
         visitor.visit(hold, &value)
         visitor.visit(sdk, &value)
+        visitor.visit(call, &value)
     }
 
     @inline(__always)

@@ -25,6 +25,7 @@ package struct RunStarts {
         if !request.versioningOverride.isEmpty { _ = try engine.versioning(for: start) }
         if change.injectedBugs.checksQuotaFirst { try engine.scope.requireQuota() }
         let last = engine.lookUp(workflowID: request.workflowID)
+        if let result = try engine.objects.admit(start, after: last, &change) { return result }
         let isReplacement = last?.isRunning == true
         if let last {
             // Whatever is said about the id: who asks again for an update gets its outcome.
@@ -148,6 +149,7 @@ package struct RunStarts {
     func begin(
         _ asked: ExecutionCommand.Start, after last: Execution?, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
+        if let last, last.call.isOne { throw last.alreadyStarted }
         var start = asked
         // A change copies the command and its request.
         if start.request.searchAttributes != nil {
@@ -172,6 +174,9 @@ package struct RunStarts {
             hasCorrectedChain: engine.rules.correctsNewChains)
         let run = insert(consume state, after: last, &change)
         run.version.begin(with: versioning)
+        if engine.objects.isCall(start.request), let objectID = ObjectID.text(ofCall: start.request.workflowID) {
+            run.call.begin(with: objectID)
+        }
         let isEager = mayBeEager && run.version.ofNextTask == .init(options: start.request.eagerWorkerDeploymentOptions)
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
             if !start.request.completionCallbacks.isEmpty {
@@ -180,7 +185,8 @@ package struct RunStarts {
             }
             var attributes = run.startAttributes(start.request, change.rules)
             if !start.request.cronSchedule.isEmpty { attributes.initiator = .cronSchedule }
-            attributes.eagerExecutionAccepted = isEager
+            attributes.eagerExecutionAccepted =
+                isEager && run.call.objectID.map { engine.scope.keyLines[$0].isEmpty } ?? true
             run.sdk.didStart(header: attributes.header, change.rules)
             if let outcome = start.outcome {
                 (attributes.lastCompletionResult, attributes.continuedFailure) = (outcome.result, outcome.failure)
@@ -193,6 +199,7 @@ package struct RunStarts {
                 run.append(.workflowExecutionSignaledEventAttributes(signal.attributes), change, links: signal.links)
             }
             run.workflowTask.schedule(&change)
+            engine.objects.grantFreeKey(toNew: run, &change)
             if let update = start.update { try run.updates.admit(update, &change) }
             let task = isEager ? run.workflowTask.startEagerly(identity: start.request.identity, &change) : nil
             return .started(run.id.index, runID: start.runID, isNew: true, task: task)
@@ -204,7 +211,7 @@ extension Execution {
     /// The root of the tree of children to which the run belongs.
     public var root: Temporal.WorkflowExecution { state.root ?? execution }
 
-    fileprivate var alreadyStarted: ExecutionRejection {
+    var alreadyStarted: ExecutionRejection {
         .alreadyStarted(
             workflowID: request.workflowID, runID: state.runID, startRequestID: request.requestID,
             firstRunID: state.firstRunID)
@@ -292,7 +299,7 @@ extension Temporal.StartWorkflowExecutionRequest {
         return shorter(asked == 0 ? WorkflowTaskPart.workflowTaskTimeoutDefault : asked, runTimeoutMilliseconds)
     }
 
-    fileprivate var terminatesExisting: Bool {
+    var terminatesExisting: Bool {
         workflowIDConflictPolicy == .terminateExisting || workflowIDReusePolicy == .terminateIfRunning
     }
 

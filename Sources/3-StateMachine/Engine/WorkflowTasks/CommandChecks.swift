@@ -107,6 +107,9 @@ extension WorkerCommands {
             case .requestCancelExternalWorkflowExecutionCommandAttributes(let cancel):
                 if let problem = run.outbox.problem(in: cancel, openCount: messageCount) { return problem }
                 messageCount += 1
+            case .continueAsNewWorkflowExecutionCommandAttributes where run.call.isOne:
+                return CommandProblem(
+                    .badContinueAsNewAttributes, "a call of an object cannot continue as new: start another call")
             case .recordMarkerCommandAttributes(let marker) where marker.markerName.isEmpty:
                 return CommandProblem(.badRecordMarkerAttributes, "the marker has no name")
             case .failWorkflowExecutionCommandAttributes(let failure) where failure.failure.isEmpty:

@@ -6,6 +6,8 @@ struct CommandOutcome {
     var eagerActivities: [Int64] = []
     /// The memo or the search attributes have changed.
     var changesRequest = false
+    /// The state that a call of an object has recorded.
+    var objectState: [UInt8]?
 }
 
 extension Execution { var commands: WorkerCommands { WorkerCommands(run: self) } }
@@ -43,6 +45,7 @@ struct WorkerCommands {
                     markerName: marker.markerName, details: marker.details, workflowTaskCompletedEventID: completedID,
                     header: marker.header, failure: marker.failure), change, userMetadata: metadata)
             run.sdk.didRecord(marker: marker.markerName, eventID)
+            if marker.markerName == CallPart.stateName { outcome.objectState = marker.details["state"] ?? [] }
         case .upsertWorkflowSearchAttributesCommandAttributes(let asked):
             upsert(asked.searchAttributes, completedID: completedID, metadata: metadata, change)
             outcome.changesRequest = true
@@ -53,7 +56,7 @@ struct WorkerCommands {
                 userMetadata: metadata)
             run.state.request.merge(memo: modify.upsertedMemo?.fields ?? [:])
             outcome.changesRequest = true
-        default: end(command, completedID, change)
+        default: end(command, completedID, outcome, change)
         }
     }
 
@@ -69,9 +72,14 @@ struct WorkerCommands {
         run.state.request.merge(attributes?.indexedFields ?? [:])
     }
 
-    private func end(_ command: Temporal.Command, _ completedID: Int64, _ change: borrowing Change) {
+    private func end(
+        _ command: Temporal.Command, _ completedID: Int64, _ outcome: CommandOutcome, _ change: borrowing Change
+    ) {
         switch command.attributes {
         case .completeWorkflowExecutionCommandAttributes(let complete):
+            if let failure = run.call.willComplete(writing: outcome.objectState, change) {
+                return run.chain.end(after: failure.encoded(), completedID, change)
+            }
             run.chain.end(with: complete.result, completedID, change)
         case .failWorkflowExecutionCommandAttributes(let failure):
             run.chain.end(after: failure.failure, completedID, change)

@@ -81,6 +81,7 @@ package struct WorkflowTaskPart: RunPart {
         let isEarly = change.now < run.state.firstTaskMilliseconds
         if isEarly, !change.rules.discardsTasksSafely || !run.updates.areWaiting { return }
         if run.state.firstTaskMilliseconds > 0, run.awaitsParent || !run.slot.take(isEarly: isEarly, change) { return }
+        guard run.call.mayBegin(isEarly: isEarly, change) else { return }
         if run.isSwiftWorkflow { return run.swift.begin() }
         if !isEarly { run.state.firstTaskMilliseconds = 0 }
         let isSpeculative = isSpeculative || isEarly
@@ -431,6 +432,8 @@ extension Temporal.RespondWorkflowTaskCompletedRequest {
         return messages.filter { !named.contains($0.id) }
     }
 }
+
+extension ExecutionState { var hasCompletedTask: Bool { previousStartedEventID > 0 } }
 
 extension PendingWorkflowTask {
     package var isStarted: Bool { startedIndex > 0 }

@@ -110,5 +110,9 @@ extension Shards {
         locate(GetPausedStepsRequest.self) { $0.workflowID }
         locate(AnswerStepRequest.self) { $0.workflowID }
         locateTask(FinishStepRequest.self)
+        locate(ReadObjectRequest.self)
+        locate(DescribeObjectRequest.self)
+        merge(ListObjectsRequest.self)
+        locate(DeleteObjectRequest.self)
     }
 }

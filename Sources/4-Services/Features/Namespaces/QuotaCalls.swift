@@ -27,7 +27,8 @@ struct QuotaCalls {
             GetWorkerLimitsResponse(
                 historyEvents: limits.eventCount, historyBytes: limits.historyByteCount,
                 payloadBytes: limits.payloadByteCount, takesStreams: workflows.engine.rules.hasStreams,
-                pausesSteps: workflows.engine.rules.pausesSteps, finishesSteps: workflows.engine.rules.finishesSteps))
+                pausesSteps: workflows.engine.rules.pausesSteps, finishesSteps: workflows.engine.rules.finishesSteps,
+                hasObjects: workflows.engine.rules.hasObjects))
     }
 
     func getUsage(_ call: any ServiceCall, _ request: GetNamespaceUsageRequest) {
@@ -42,7 +43,7 @@ struct QuotaCalls {
             guard let namespace = workflows.namespace(request.namespaceName, for: call) else { return }
             let now = max(engine.newestMilliseconds, workflows.group.milliseconds)
             let (expiry, newExpiry) = (namespace.expiry(at: now), namespace.jumps.time(retention, before: now))
-            let sections = retention == 0 ? [] : RunKind.sections(of: namespace.number)
+            let sections = retention == 0 ? [] : RunKind.retainedSections(of: namespace.number)
             // A scan waits for a batch, which also frees the bytes of the runs that were deleted before this call.
             workflows.runs.scan(
                 for: call, of: namespace.number, mayBeStale: true,

@@ -7,7 +7,7 @@ extension RunKind {
     /// What filters call the columns for runs of this kind, besides the names that they have for workflows.
     var columns: [String: Column] {
         switch self {
-        case .workflow: [:]
+        case .workflow, .object: [:]
         case .activity: ["ActivityId": .workflowID, "ActivityType": .type]
         case .operation: ["OperationId": .workflowID, "Operation": .type, "Endpoint": .queue, "Service": .rootID]
         }

@@ -179,7 +179,7 @@ package struct RunReader {
     }
 
     func oldestEnd(in namespace: Namespace.Number) throws(StorageError) -> Int64? {
-        try RunKind.sections(of: namespace).map { section throws(StorageError) in
+        try RunKind.retainedSections(of: namespace).map { section throws(StorageError) in
             try database.first(
                 "SELECT closed_ms FROM run_states WHERE namespace = ? AND closed_ms < ? ORDER BY closed_ms LIMIT 1",
                 [.int(section), .integer(RunTables.openMilliseconds)]
@@ -194,7 +194,9 @@ package struct RunReader {
             let (status, count) = (
                 Temporal.WorkflowExecutionStatus(rawValue: Int32(clamping: row.integer(1))), Int(row.integer(2))
             )
-            if status == .running {
+            if RunSection(clamping: row.integer(0)).kind == .object {
+                totals.hasObjects = true
+            } else if status == .running {
                 totals.runningCounts[RunSection(clamping: row.integer(0)).namespace, default: 0] += count
             } else {
                 totals.endedCounts[status.workflowStatus, default: 0] += count

@@ -64,7 +64,7 @@ package struct RunWriter {
             guard let bytes = try database.first("SELECT state FROM run_states WHERE run = ?", [index], { $0.bytes(0) })
             else { return }
             old = try database.state(bytes, of: stored.index) ?? state
-        } else if state.isImported {
+        } else if state.isImported || state.kind == .object {
             old = try removeEarlierRead(of: state, stored.index)
         }
         let rows = try packer.rows(of: stored)
@@ -115,7 +115,7 @@ package struct RunWriter {
         for other in indexes { try other.update(stored.index, from: old, to: state, in: database) }
     }
 
-    /// An import may replace the history of a held run. Returns the stored state, if there is one.
+    /// An import may replace the history of a held run, and a call that of an object. Returns the stored state, if there is one.
     private mutating func removeEarlierRead(of state: ExecutionState, _ run: LogIndex) throws(StorageError)
         -> ExecutionState?
     {
@@ -245,7 +245,7 @@ package struct RunWriter {
     mutating func deleteRuns(of namespace: Namespace.Number, endedBefore milliseconds: Int64, _ budget: inout Budget)
         throws(StorageError) -> Int64?
     {
-        for section in RunKind.sections(of: namespace) {
+        for section in RunKind.retainedSections(of: namespace) {
             let values: [StateValue] = [.int(section), .integer(milliseconds)]
             try delete("namespace = ? AND closed_ms < ? AND due_ms IS NULL", values, &budget)
         }
@@ -343,6 +343,8 @@ package struct RunWriter {
         freedByteCounts[namespace, default: 0] += row.byteCount
         let status = Temporal.WorkflowExecutionStatus(rawValue: Int32(clamping: row.counted.status))
         try waits.write(nil, at: index, awaitedMessage: nil, wasRunning: status == .running, in: database)
-        if status != .running { deletedCounts[status.workflowStatus, default: 0] += 1 }
+        if status != .running, RunSection(clamping: row.counted.namespace).kind != .object {
+            deletedCounts[status.workflowStatus, default: 0] += 1
+        }
     }
 }

@@ -121,6 +121,10 @@ typedef struct Raftoral__Engine__ActivityTarget Raftoral__Engine__ActivityTarget
 typedef struct Raftoral__Engine__EndActivity Raftoral__Engine__EndActivity;
 typedef struct Raftoral__Engine__FinishStep Raftoral__Engine__FinishStep;
 typedef struct Raftoral__Engine__DecidedStep Raftoral__Engine__DecidedStep;
+typedef struct Raftoral__Engine__GrantKey Raftoral__Engine__GrantKey;
+typedef struct Raftoral__Engine__DeleteObject Raftoral__Engine__DeleteObject;
+typedef struct Raftoral__Engine__ObjectCall Raftoral__Engine__ObjectCall;
+typedef struct Raftoral__Engine__StoredObject Raftoral__Engine__StoredObject;
 typedef struct Raftoral__Engine__Heartbeat Raftoral__Engine__Heartbeat;
 typedef struct Raftoral__Engine__AdvanceExecution Raftoral__Engine__AdvanceExecution;
 typedef struct Raftoral__Engine__Presence Raftoral__Engine__Presence;
@@ -198,6 +202,18 @@ typedef enum _Raftoral__Engine__StubTask {
   RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_DELETION = 2
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__STUB_TASK)
 } Raftoral__Engine__StubTask;
+typedef enum _Raftoral__Engine__CallPhase {
+  /*
+   * it has not joined the line of its key
+   */
+  RAFTORAL__ENGINE__CALL_PHASE__CALL_PHASE_DELAYED = 0,
+  RAFTORAL__ENGINE__CALL_PHASE__CALL_PHASE_WAITING = 1,
+  /*
+   * it holds the key until its end
+   */
+  RAFTORAL__ENGINE__CALL_PHASE__CALL_PHASE_GRANTED = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__CALL_PHASE)
+} Raftoral__Engine__CallPhase;
 /*
  * How an attempt of an activity ended, as its worker says.
  */
@@ -346,7 +362,9 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANSWER_STEP = 500,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DISMISS_FAILURE = 520,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANNOUNCE_CODE = 540,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_FINISH_STEP = 580
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_FINISH_STEP = 580,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_GRANT_KEY = 600,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_OBJECT = 601
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -633,6 +651,8 @@ struct  Raftoral__Engine__ExecutionCommand
     Raftoral__Engine__DismissFailure *dismiss_failure;
     Raftoral__Engine__AnnounceCode *announce_code;
     Raftoral__Engine__FinishStep *finish_step;
+    Raftoral__Engine__GrantKey *grant_key;
+    Raftoral__Engine__DeleteObject *delete_object;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -2727,6 +2747,70 @@ struct  Raftoral__Engine__DecidedStep
     , 0, 0, 0, 0 }
 
 
+/*
+ * Gives the key of an object to this call, if the key is free and the call is the next one.
+ */
+struct  Raftoral__Engine__GrantKey
+{
+  ProtobufCMessage base;
+  uint64_t run;
+};
+#define RAFTORAL__ENGINE__GRANT_KEY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__grant_key__descriptor) \
+    , 0 }
+
+
+struct  Raftoral__Engine__DeleteObject
+{
+  ProtobufCMessage base;
+  char *object_id;
+  char *version;
+};
+#define RAFTORAL__ENGINE__DELETE_OBJECT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__delete_object__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__Engine__ObjectCall
+{
+  ProtobufCMessage base;
+  char *object_id;
+  Raftoral__Engine__CallPhase phase;
+  /*
+   * These two order the calls that wait for a key.
+   */
+  int64_t place_milliseconds;
+  int64_t place_sequence;
+  /*
+   * of the state that came with the key; empty: there was none
+   */
+  char *read_version;
+  /*
+   * the workflows that await it besides its parent
+   */
+  size_t n_joiners;
+  Raftoral__Engine__ParentExecution **joiners;
+};
+#define RAFTORAL__ENGINE__OBJECT_CALL__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__object_call__descriptor) \
+    , (char *)protobuf_c_empty_string, RAFTORAL__ENGINE__CALL_PHASE__CALL_PHASE_DELAYED, 0, 0, (char *)protobuf_c_empty_string, 0,NULL }
+
+
+/*
+ * The state of an object. The event of its run has the value.
+ */
+struct  Raftoral__Engine__StoredObject
+{
+  ProtobufCMessage base;
+  char *version;
+  int64_t changed_milliseconds;
+  int64_t byte_count;
+};
+#define RAFTORAL__ENGINE__STORED_OBJECT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__stored_object__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0 }
+
+
 struct  Raftoral__Engine__Heartbeat
 {
   ProtobufCMessage base;
@@ -2852,7 +2936,8 @@ typedef enum {
 typedef enum {
   RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET = 0,
   RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE_ACTIVITY = 70,
-  RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE_OPERATION = 110
+  RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE_OPERATION = 110,
+  RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE_OBJECT = 601
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__CASE)
 } Raftoral__Engine__ExecutionState__StandaloneCase;
 
@@ -3092,6 +3177,10 @@ struct  Raftoral__Engine__ExecutionState
    */
   Raftoral__Engine__DecidedStep *decided_step;
   /*
+   * likewise. None: the run is no call of an object
+   */
+  Raftoral__Engine__ObjectCall *object_call;
+  /*
    * the last completions from other groups that its chain has taken
    */
   size_t n_taken_deliveries;
@@ -3155,11 +3244,12 @@ struct  Raftoral__Engine__ExecutionState
   union {
     Raftoral__Engine__StandaloneActivity *activity;
     Raftoral__Engine__StandaloneOperation *operation;
+    Raftoral__Engine__StoredObject *object;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -3692,10 +3782,14 @@ struct  Raftoral__Engine__ChildEnd
    * for its history
    */
   Temporal__Api__History__V1__HistoryEvent *event;
+  /*
+   * from protocol level 10 on: the workflow of `run`, if that has joined a call
+   */
+  char *joiner_id;
 };
 #define RAFTORAL__ENGINE__CHILD_END__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__child_end__descriptor) \
-    , 0, NULL }
+    , 0, NULL, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -5785,6 +5879,82 @@ Raftoral__Engine__DecidedStep *
 void   raftoral__engine__decided_step__free_unpacked
                      (Raftoral__Engine__DecidedStep *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__GrantKey methods */
+void   raftoral__engine__grant_key__init
+                     (Raftoral__Engine__GrantKey         *message);
+size_t raftoral__engine__grant_key__get_packed_size
+                     (const Raftoral__Engine__GrantKey   *message);
+size_t raftoral__engine__grant_key__pack
+                     (const Raftoral__Engine__GrantKey   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__grant_key__pack_to_buffer
+                     (const Raftoral__Engine__GrantKey   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__GrantKey *
+       raftoral__engine__grant_key__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__grant_key__free_unpacked
+                     (Raftoral__Engine__GrantKey *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__DeleteObject methods */
+void   raftoral__engine__delete_object__init
+                     (Raftoral__Engine__DeleteObject         *message);
+size_t raftoral__engine__delete_object__get_packed_size
+                     (const Raftoral__Engine__DeleteObject   *message);
+size_t raftoral__engine__delete_object__pack
+                     (const Raftoral__Engine__DeleteObject   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__delete_object__pack_to_buffer
+                     (const Raftoral__Engine__DeleteObject   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__DeleteObject *
+       raftoral__engine__delete_object__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__delete_object__free_unpacked
+                     (Raftoral__Engine__DeleteObject *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ObjectCall methods */
+void   raftoral__engine__object_call__init
+                     (Raftoral__Engine__ObjectCall         *message);
+size_t raftoral__engine__object_call__get_packed_size
+                     (const Raftoral__Engine__ObjectCall   *message);
+size_t raftoral__engine__object_call__pack
+                     (const Raftoral__Engine__ObjectCall   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__object_call__pack_to_buffer
+                     (const Raftoral__Engine__ObjectCall   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ObjectCall *
+       raftoral__engine__object_call__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__object_call__free_unpacked
+                     (Raftoral__Engine__ObjectCall *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__StoredObject methods */
+void   raftoral__engine__stored_object__init
+                     (Raftoral__Engine__StoredObject         *message);
+size_t raftoral__engine__stored_object__get_packed_size
+                     (const Raftoral__Engine__StoredObject   *message);
+size_t raftoral__engine__stored_object__pack
+                     (const Raftoral__Engine__StoredObject   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__stored_object__pack_to_buffer
+                     (const Raftoral__Engine__StoredObject   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__StoredObject *
+       raftoral__engine__stored_object__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__stored_object__free_unpacked
+                     (Raftoral__Engine__StoredObject *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Heartbeat methods */
 void   raftoral__engine__heartbeat__init
                      (Raftoral__Engine__Heartbeat         *message);
@@ -6804,6 +6974,18 @@ typedef void (*Raftoral__Engine__FinishStep_Closure)
 typedef void (*Raftoral__Engine__DecidedStep_Closure)
                  (const Raftoral__Engine__DecidedStep *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__GrantKey_Closure)
+                 (const Raftoral__Engine__GrantKey *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__DeleteObject_Closure)
+                 (const Raftoral__Engine__DeleteObject *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__ObjectCall_Closure)
+                 (const Raftoral__Engine__ObjectCall *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__StoredObject_Closure)
+                 (const Raftoral__Engine__StoredObject *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__Heartbeat_Closure)
                  (const Raftoral__Engine__Heartbeat *message,
                   void *closure_data);
@@ -6934,6 +7116,7 @@ extern const ProtobufCEnumDescriptor    raftoral__engine__split_phase__descripto
 extern const ProtobufCEnumDescriptor    raftoral__engine__queue_kind__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__loan_step__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__stub_task__descriptor;
+extern const ProtobufCEnumDescriptor    raftoral__engine__call_phase__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__activity_outcome__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__message_outcome__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__partner_fate__descriptor;
@@ -7029,6 +7212,10 @@ extern const ProtobufCMessageDescriptor raftoral__engine__activity_target__descr
 extern const ProtobufCMessageDescriptor raftoral__engine__end_activity__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__finish_step__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__decided_step__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__grant_key__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__delete_object__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__object_call__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__stored_object__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__heartbeat__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__advance_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__presence__descriptor;

@@ -2739,10 +2739,14 @@ struct  Raftoral__GetWorkerLimitsResponse
    * StepService.FinishStep is served
    */
   protobuf_c_boolean finishes_steps;
+  /*
+   * the namespace takes calls of objects
+   */
+  protobuf_c_boolean has_objects;
 };
 #define RAFTORAL__GET_WORKER_LIMITS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_worker_limits_response__descriptor) \
-    , 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Raftoral__GetNamespaceUsageRequest

@@ -17,6 +17,7 @@ extension OutboxPart {
         case .startChild(let child): .workflow(child.workflowID)
         case .signal(let signal): .workflow(signal.execution?.workflowID ?? "")
         case .cancel(let cancel): .workflow(cancel.workflowID)
+        case .childEnd(let end) where !end.joinerID.isEmpty: .workflow(end.joinerID)
         case .childEnd(let end):
             run.children.isLoss(end) ? nil : run.state.parent.map { .workflow($0.execution.workflowID) }
         case .parentClosed(let closed): .workflow(closed.child.workflowID)
@@ -51,7 +52,7 @@ extension Deliveries {
     /// The receiver's half, which runs once. Nil: the message has to wait, and has changed nothing.
     func act(on remote: RemoteMessage, _ change: inout Change) -> MessageAnswer? {
         switch remote.message.content {
-        case .startChild(let child): return engine.scope.awaitsLimits ? nil : start(child, remote, &change)
+        case .startChild(let child): return mustWait(child) ? nil : start(child, remote, &change)
         case .signal(let signal):
             if mustWait(signal, of: remote.sender, remote.awaitedFamily, at: change.now) { return nil }
             return deliver(signal, from: remote.sender, &change)

@@ -1,0 +1,104 @@
+import RaftoralBase
+import RaftoralEngineMessages
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+
+// How the start of a call differs from that of another workflow.
+extension ObjectKeys {
+    func isCall(_ request: Temporal.StartWorkflowExecutionRequest) -> Bool {
+        ObjectID.isCall(request.workflowID, type: request.workflowType.name) && engine.rules.hasObjects
+            && request.taskQueue.name != Execution.functionQueue
+    }
+
+    /// Refuses what a call cannot have. Returns the result of a start whose id exists, or nil if the start continues as any other.
+    func admit(_ start: ExecutionCommand.Start, after last: Execution?, _ change: inout Change)
+        throws(ExecutionRejection)
+        -> ExecutionResult?
+    {
+        guard isCall(start.request), let objectID = try start.request.calledObject() else {
+            if let last, last.call.isOne { throw last.alreadyStarted }
+            return nil
+        }
+        if let option = start.optionThatCallsRefuse {
+            throw .invalid("a call of object '\(objectID)' cannot have \(option): start it without")
+        }
+        guard let last else {
+            if start.parent == nil { try requireRoom(for: objectID) }
+            return nil
+        }
+        guard last.call.isOne else { throw last.alreadyStarted }
+        if let caller = start.parent {
+            guard last.call.hasRoomForJoiner else { throw .exhausted("too many workflows await the call") }
+            engine.update(last, &change) { $0.call.join(caller, &$1) }
+            return .started(last.id.index, runID: last.state.firstRunID, isNew: false)
+        }
+        // A repeated request gets its eager task again.
+        if !start.request.requestID.isEmpty, last.request.requestID.isExactly(start.request.requestID) { return nil }
+        return .started(last.id.index, runID: last.state.runID, isNew: false)
+    }
+
+    private func requireRoom(for objectID: String) throws(ExecutionRejection) {
+        let lines = engine.scope.keyLines
+        let count = lines[objectID].count
+        guard count <= engine.scope.record[.keyBacklog] else {
+            throw .exhausted(
+                "object '\(objectID)' has a backlog of \(count - 1) calls, and refuses more: try again later. "
+                    + "'raftoral object describe' shows the call that holds the key")
+        }
+        guard lines.callCount < KeyLines.openCallCountMax, count > 0 || lines.keys.count < KeyLines.busyKeyCountMax
+        else {
+            throw .exhausted(
+                "namespace '\(engine.scope.name)' has \(lines.callCount) open calls of \(lines.keys.count) objects, "
+                    + "and refuses more: try again later, or add workers")
+        }
+    }
+
+    /// Whether the start of the child has to wait for room.
+    func delays(_ child: Temporal.StartChildWorkflowExecutionCommandAttributes) -> Bool {
+        engine.scope.keyLines.isOverfull && isCall(child.request)
+    }
+}
+
+extension ExecutionCommand.Start {
+    fileprivate var optionThatCallsRefuse: String? {
+        let options: KeyValuePairs = [
+            "a retry policy": request.retryPolicy != nil,
+            "a cron schedule": !request.cronSchedule.isEmpty,
+            "a priority": !request.priority.isEmpty,
+            "a policy that reuses its id": request.terminatesExisting
+                || request.workflowIDReusePolicy == .allowDuplicateFailedOnly,
+            "a signal or an update with its start": signal != nil || update != nil,
+            "completion callbacks": !request.completionCallbacks.isEmpty,
+        ]
+        return options.first { $0.value }?.key
+    }
+}
+
+extension Temporal.StartWorkflowExecutionRequest {
+    private static let delayHeader = "raftoral-delay"
+
+    /// The id of the object. Nil: the request starts an ordinary workflow.
+    func calledObject() throws(ExecutionRejection) -> String? {
+        guard ObjectID.isCall(workflowID, type: workflowType.name) else { return nil }
+        guard let text = ObjectID.text(ofCall: workflowID), workflowID.utf8.count > text.utf8.count + 1,
+            ObjectID(text)?.className.isExactly(workflowType.name) == true
+        else {
+            throw .invalid(
+                "'\(workflowID)' is not the id of a call: write \(ObjectID.prefix)CLASS/KEY/ID with a non-empty ID, "
+                    + "and a KEY of 1 to \(ObjectID.objectKeyByteCountMax) bytes that has %25 for '%' and %2F for '/'")
+        }
+        return text
+    }
+
+    /// Temporal's command for a child has no start delay, so a header has it, in milliseconds. False: that header is malformed.
+    mutating func takeDelayFromHeader() -> Bool {
+        // `Header` is a map in field 1, and a payload has its data in field 2.
+        guard let entry = NumberedFields(header[...]).parts(1).last(where: { $0.text(1) == Self.delayHeader }) else {
+            return true
+        }
+        guard let delay = Int64(NumberedFields(entry.bytes(2)).text(2)), delay >= 0 else { return false }
+        workflowStartDelay = .init(milliseconds: delay)
+        shortenDurations()
+        return true
+    }
+}

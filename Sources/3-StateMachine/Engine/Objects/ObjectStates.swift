@@ -1,0 +1,102 @@
+import RaftoralBase
+import RaftoralEngineMessages
+import RaftoralTemporalMessages
+
+/// The state of one object. It is stored as an ended run of the kind `object`, so that splits, backups and restores carry it. That kind
+/// has its own ids and never expires, and no command or list of workflows finds it.
+///
+/// The run has one event, `WorkflowExecutionStarted`, which each write replaces. Its input is the value, and its
+/// `continued_execution_run_id` the version.
+package struct ObjectState {
+    /// The state of an object, after its codec.
+    static let objectStateByteCountMax = 1 << 20
+
+    package let run: Execution
+
+    package init(_ run: Execution) { self.run = run }
+
+    private var stored: StoredObject { if case .object(let stored)? = run.state.standalone { stored } else { .init() } }
+    /// The run id of the call that has stored the value.
+    package var version: String { stored.version }
+    package var changedMilliseconds: Int64 { stored.changedMilliseconds }
+    package var byteCount: Int { Int(stored.byteCount) }
+
+    /// `Payloads` with one payload.
+    package var value: [UInt8] {
+        if case .workflowExecutionStartedEventAttributes(let start)? = run.history[1] { start.input } else { [] }
+    }
+
+    /// Continues the words "the state of 'id'".
+    static func problem(in value: [UInt8]) -> String? {
+        if value.count > objectStateByteCountMax {
+            return
+                "would have \(value.count) bytes, and may have \(objectStateByteCountMax): divide it among several keys"
+        }
+        let isOnePayload = (try? Temporal.Payloads(decoding: value))?.payloads.count == 1
+        return value.isEmpty || isOnePayload ? nil : "is not one payload: correct the worker's marker"
+    }
+
+    fileprivate func replace(by value: [UInt8], version: String, _ change: borrowing Change) {
+        run.replaceHistory(by: EventLog())
+        let start = Temporal.WorkflowExecutionStartedEventAttributes(
+            workflowType: run.request.workflowType, input: value, continuedExecutionRunID: version)
+        _ = run.add(.workflowExecutionStartedEventAttributes(start), at: change.now, index: change.index)
+        run.state.standalone = .object(
+            StoredObject(version: version, changedMilliseconds: change.now, byteCount: Int64(value.count)))
+    }
+}
+
+extension RunName {
+    package static func state(of objectID: String, in namespace: Namespace.Number) -> Self {
+        .newest(RunKind.object.section(of: namespace), UTF8Key(objectID))
+    }
+}
+
+extension ObjectKeys {
+    func state(of objectID: String) -> ObjectState? { engine.lookUp(.object, id: objectID).map(ObjectState.init) }
+
+    /// - Parameter value: empty clears the state.
+    func store(_ value: [UInt8], of objectID: String, by call: Execution, _ change: inout Change) {
+        let known = state(of: objectID)?.run
+        if value.isEmpty {
+            if let known { engine.update(known, &change) { $0.delete(&$1) } }
+            return
+        }
+        engine.update(known ?? insertState(of: objectID, type: call.request.workflowType, change), &change) {
+            ObjectState($0).replace(by: value, version: call.state.runID, $1)
+        }
+    }
+
+    private func insertState(of objectID: String, type: Temporal.WorkflowType?, _ change: borrowing Change) -> Execution
+    {
+        invariant(engine.cache[change.index] == nil, "the entry that completes a call has begun no run yet")
+        var state = ExecutionState(
+            runID: change.makeRunID(objectID, seed: change.entropy),
+            request: .init(workflowID: objectID, workflowType: type),
+            status: .completed, startedMilliseconds: change.now, closedMilliseconds: change.now,
+            closedIndex: change.index)
+        state.standalone = .object(StoredObject())
+        let run = Execution(id: RunID(group: engine.group, index: change.index), state: state)
+        // The totals count workflows, and a state is none.
+        run.isCountedAsClosed = true
+        engine.insert(run)
+        return run
+    }
+}
+
+extension ExecutionCommand.DeleteObject: EngineCommand {
+    static var requiredLevel: UInt32 { Version.applicationsLevel }
+    var runTarget: Target { .standalone(.object, id: objectID, runID: "") }
+    var traits: CommandTraits { [.isStoredAtOnce, .freesSpace] }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        guard engine.scope.keyLines[objectID].isEmpty else {
+            throw .precondition("object '\(objectID)' has open calls: wait for them, or terminate them")
+        }
+        guard let state = engine.objects.state(of: objectID) else { return .done }
+        guard state.version == version else {
+            throw .precondition("the state of '\(objectID)' has another version now: read it again")
+        }
+        return engine.update(state.run, &change) { $0.delete(&$1) }
+    }
+}

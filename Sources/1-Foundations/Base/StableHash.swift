@@ -2,6 +2,16 @@
 package struct StableHash {
     package private(set) var value: UInt64
 
+    #if WITHOUT_INJECTED_BUGS
+    package static var scattersCalls: Bool {
+        get { false }
+        set {}
+    }
+    #else
+    /// An injected bug: each call of an object has a hash of its own. Only a simulation sets it, which has one thread.
+    nonisolated(unsafe) package static var scattersCalls = false
+    #endif
+
     package init(seed: UInt64 = 0xCBF2_9CE4_8422_2325) { value = seed }
 
     /// This hash finds a workflow once there are several groups. Tokens outlive upgrades, so they have it already.
@@ -9,7 +19,7 @@ package struct StableHash {
         var hash = StableHash()
         hash.add(namespace)
         hash.add(0)
-        hash.add(ObjectID.text(ofCall: workflowID) ?? workflowID)
+        hash.add(scattersCalls ? workflowID : ObjectID.text(ofCall: workflowID) ?? workflowID)
         return hash.mixed
     }
 

@@ -188,4 +188,10 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     package static let ignoresAssumedEvents = NodeInjectedBugs(rawValue: 1 << 88)
     /// A repeated `FinishStep` is refused, like any report about an attempt that is over.
     package static let forgetsFinishedSteps = NodeInjectedBugs(rawValue: 1 << 89)
+    /// A call's marker stores its state, even if the call then fails.
+    package static let storesStatesAtOnce = NodeInjectedBugs(rawValue: 1 << 90)
+    /// A reset call continues with a state that has changed since, and stores its own.
+    package static let ignoresStateVersions = NodeInjectedBugs(rawValue: 1 << 91)
+    /// A new call takes a key that another call holds.
+    package static let sharesKeys = NodeInjectedBugs(rawValue: 1 << 92)
 }

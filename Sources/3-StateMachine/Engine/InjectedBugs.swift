@@ -69,6 +69,12 @@ public struct EngineInjectedBugs: Sendable {
     package var failsPausingSteps = false
     /// An answer ends any pause of its step.
     package var answersAnyPause = false
+    /// A call's marker stores its state, even if the call then fails.
+    package var storesStatesAtOnce = false
+    /// A reset call continues with a state that has changed since, and stores its own.
+    package var ignoresStateVersions = false
+    /// A new call takes a key that another call holds.
+    package var sharesKeys = false
 
     public init() {}
 }

@@ -76,7 +76,7 @@ package struct CallPart: RunPart {
                 message: "the state of '\(call.objectID)' \(reason)", source: "Server",
                 failureInfo: .applicationFailureInfo(.init(type: type, nonRetryable: true)))
         }
-        guard call.readVersion == change.objectState?.version ?? "" else {
+        guard call.hasReadState(of: change) else {
             return failure(
                 "Conflict", "has changed since the call read it, so nothing is stored: call again with a new id")
         }
@@ -136,7 +136,7 @@ package struct CallPart: RunPart {
         if let first = next.namespace.keyLines[call.objectID].first, first.run != newest.id.index {
             throw .precondition("\(name) while another call holds its key: try again when the key is free")
         }
-        if call.phase != .granted || call.readVersion != change.objectState?.version ?? "" {
+        if !call.hasReadState(of: change) || call.phase != .granted {
             guard !next.state.hasCompletedTask else {
                 throw .precondition(
                     "\(name) to this event, because the state has changed since the call read it: reset it with --to first-task"
@@ -159,6 +159,14 @@ package struct CallPart: RunPart {
             "a call without its key has no task": !lacksKey || run.workflowTask.phase == .idle,
             "a completed call has stored its state": run.callMemory.written == nil,
         ]
+    }
+}
+
+extension ObjectCall {
+    func hasReadState(of change: borrowing Change) -> Bool {
+        if change.injectedBugs.ignoresStateVersions { return true }
+        let version = change.objectState?.version ?? ""
+        return readVersion == version
     }
 }
 

@@ -3163,7 +3163,7 @@ const ProtobufCMessageDescriptor raftoral__get_group_overview_request__descripto
   (ProtobufCMessageInit) raftoral__get_group_overview_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_descriptors[29] =
+static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_descriptors[30] =
 {
   {
     "health",
@@ -3513,6 +3513,18 @@ static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "namespaces_with_key_waits",
+    600,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__GetOverviewResponse, n_namespaces_with_key_waits),
+    offsetof(Raftoral__GetOverviewResponse, namespaces_with_key_waits),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_overview_response__field_indices_by_name[] = {
   2,   /* field[2] = cluster */
@@ -3524,6 +3536,7 @@ static const unsigned raftoral__get_overview_response__field_indices_by_name[] =
   26,   /* field[26] = is_failed_count_estimate */
   13,   /* field[13] = learns_about_workers */
   14,   /* field[14] = namespaces */
+  29,   /* field[29] = namespaces_with_key_waits */
   11,   /* field[11] = now_milliseconds */
   24,   /* field[24] = omitted_failure_count */
   4,   /* field[4] = omitted_problem_count */
@@ -3545,7 +3558,7 @@ static const unsigned raftoral__get_overview_response__field_indices_by_name[] =
   1,   /* field[1] = verdict */
   5,   /* field[5] = waiting */
 };
-static const ProtobufCIntRange raftoral__get_overview_response__number_ranges[6 + 1] =
+static const ProtobufCIntRange raftoral__get_overview_response__number_ranges[7 + 1] =
 {
   { 1, 0 },
   { 70, 16 },
@@ -3553,7 +3566,8 @@ static const ProtobufCIntRange raftoral__get_overview_response__number_ranges[6 
   { 95, 19 },
   { 170, 21 },
   { 180, 22 },
-  { 0, 29 }
+  { 600, 29 },
+  { 0, 30 }
 };
 const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor =
 {
@@ -3563,10 +3577,10 @@ const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor =
   "Raftoral__GetOverviewResponse",
   "raftoral",
   sizeof(Raftoral__GetOverviewResponse),
-  29,
+  30,
   raftoral__get_overview_response__field_descriptors,
   raftoral__get_overview_response__field_indices_by_name,
-  6,  raftoral__get_overview_response__number_ranges,
+  7,  raftoral__get_overview_response__number_ranges,
   (ProtobufCMessageInit) raftoral__get_overview_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -9408,7 +9422,7 @@ const ProtobufCMessageDescriptor raftoral__decide_lost_attempt_response__descrip
   (ProtobufCMessageInit) raftoral__decide_lost_attempt_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[34] =
+static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[36] =
 {
   { "WAIT_REASON_UNSPECIFIED", "RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_NO_WORKER", "RAFTORAL__WAIT_REASON__WAIT_REASON_NO_WORKER", 1 },
@@ -9444,11 +9458,13 @@ static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[34]
   { "WAIT_REASON_STEP_PAUSED", "RAFTORAL__WAIT_REASON__WAIT_REASON_STEP_PAUSED", 500 },
   { "WAIT_REASON_STEP_IN_DOUBT", "RAFTORAL__WAIT_REASON__WAIT_REASON_STEP_IN_DOUBT", 501 },
   { "WAIT_REASON_STEP_OVERDUE", "RAFTORAL__WAIT_REASON__WAIT_REASON_STEP_OVERDUE", 502 },
+  { "WAIT_REASON_KEY", "RAFTORAL__WAIT_REASON__WAIT_REASON_KEY", 600 },
+  { "WAIT_REASON_KEY_BLOCKED", "RAFTORAL__WAIT_REASON__WAIT_REASON_KEY_BLOCKED", 601 },
 };
 static const ProtobufCIntRange raftoral__wait_reason__value_ranges[] = {
-{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{160, 27},{170, 29},{500, 31},{0, 34}
+{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{160, 27},{170, 29},{500, 31},{600, 34},{0, 36}
 };
-static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[34] =
+static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[36] =
 {
   { "WAIT_REASON_ACTIVITY", 8 },
   { "WAIT_REASON_ACTIVITY_FAILS", 3 },
@@ -9460,6 +9476,8 @@ static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[
   { "WAIT_REASON_DELAYED_START", 12 },
   { "WAIT_REASON_HELD", 27 },
   { "WAIT_REASON_IMPORT", 28 },
+  { "WAIT_REASON_KEY", 34 },
+  { "WAIT_REASON_KEY_BLOCKED", 35 },
   { "WAIT_REASON_LIMIT", 5 },
   { "WAIT_REASON_LOST", 30 },
   { "WAIT_REASON_MESSAGE_LIMIT", 19 },
@@ -9492,11 +9510,11 @@ const ProtobufCEnumDescriptor raftoral__wait_reason__descriptor =
   "WaitReason",
   "Raftoral__WaitReason",
   "raftoral",
-  34,
+  36,
   raftoral__wait_reason__enum_values_by_number,
-  34,
+  36,
   raftoral__wait_reason__enum_values_by_name,
-  8,
+  9,
   raftoral__wait_reason__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };

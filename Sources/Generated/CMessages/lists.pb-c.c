@@ -367,6 +367,51 @@ void   raftoral__get_blocked_runs_response__free_unpacked
   assert(message->base.descriptor == &raftoral__get_blocked_runs_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__key_wait__init
+                     (Raftoral__KeyWait         *message)
+{
+  static const Raftoral__KeyWait init_value = RAFTORAL__KEY_WAIT__INIT;
+  *message = init_value;
+}
+size_t raftoral__key_wait__get_packed_size
+                     (const Raftoral__KeyWait *message)
+{
+  assert(message->base.descriptor == &raftoral__key_wait__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__key_wait__pack
+                     (const Raftoral__KeyWait *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__key_wait__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__key_wait__pack_to_buffer
+                     (const Raftoral__KeyWait *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__key_wait__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__KeyWait *
+       raftoral__key_wait__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__KeyWait *)
+     protobuf_c_message_unpack (&raftoral__key_wait__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__key_wait__free_unpacked
+                     (Raftoral__KeyWait *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__key_wait__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__blocked_run__init
                      (Raftoral__BlockedRun         *message)
 {
@@ -809,7 +854,7 @@ const ProtobufCMessageDescriptor raftoral__get_stuck_children_request__descripto
   (ProtobufCMessageInit) raftoral__get_stuck_children_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_blocked_runs_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__get_blocked_runs_request__field_descriptors[4] =
 {
   {
     "namespace",
@@ -835,15 +880,41 @@ static const ProtobufCFieldDescriptor raftoral__get_blocked_runs_request__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "asks_for_key_waits",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetBlockedRunsRequest, asks_for_key_waits),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_ids",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__GetBlockedRunsRequest, n_workflow_ids),
+    offsetof(Raftoral__GetBlockedRunsRequest, workflow_ids),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_blocked_runs_request__field_indices_by_name[] = {
   1,   /* field[1] = asks_for_busy_queues */
+  2,   /* field[2] = asks_for_key_waits */
   0,   /* field[0] = namespace */
+  3,   /* field[3] = workflow_ids */
 };
 static const ProtobufCIntRange raftoral__get_blocked_runs_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__get_blocked_runs_request__descriptor =
 {
@@ -853,14 +924,14 @@ const ProtobufCMessageDescriptor raftoral__get_blocked_runs_request__descriptor 
   "Raftoral__GetBlockedRunsRequest",
   "raftoral",
   sizeof(Raftoral__GetBlockedRunsRequest),
-  2,
+  4,
   raftoral__get_blocked_runs_request__field_descriptors,
   raftoral__get_blocked_runs_request__field_indices_by_name,
   1,  raftoral__get_blocked_runs_request__number_ranges,
   (ProtobufCMessageInit) raftoral__get_blocked_runs_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_blocked_runs_response__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__get_blocked_runs_response__field_descriptors[4] =
 {
   {
     "runs",
@@ -898,16 +969,29 @@ static const ProtobufCFieldDescriptor raftoral__get_blocked_runs_response__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "key_waits",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__GetBlockedRunsResponse, n_key_waits),
+    offsetof(Raftoral__GetBlockedRunsResponse, key_waits),
+    &raftoral__key_wait__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_blocked_runs_response__field_indices_by_name[] = {
   2,   /* field[2] = busy_queues */
+  3,   /* field[3] = key_waits */
   1,   /* field[1] = limits */
   0,   /* field[0] = runs */
 };
 static const ProtobufCIntRange raftoral__get_blocked_runs_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__get_blocked_runs_response__descriptor =
 {
@@ -917,11 +1001,88 @@ const ProtobufCMessageDescriptor raftoral__get_blocked_runs_response__descriptor
   "Raftoral__GetBlockedRunsResponse",
   "raftoral",
   sizeof(Raftoral__GetBlockedRunsResponse),
-  3,
+  4,
   raftoral__get_blocked_runs_response__field_descriptors,
   raftoral__get_blocked_runs_response__field_indices_by_name,
   1,  raftoral__get_blocked_runs_response__number_ranges,
   (ProtobufCMessageInit) raftoral__get_blocked_runs_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__key_wait__field_descriptors[4] =
+{
+  {
+    "workflow_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__KeyWait, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_uuid",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__KeyWait, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "awaited_ids",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__KeyWait, n_awaited_ids),
+    offsetof(Raftoral__KeyWait, awaited_ids),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "holds_key",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__KeyWait, holds_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__key_wait__field_indices_by_name[] = {
+  2,   /* field[2] = awaited_ids */
+  3,   /* field[3] = holds_key */
+  1,   /* field[1] = run_uuid */
+  0,   /* field[0] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__key_wait__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__key_wait__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.KeyWait",
+  "KeyWait",
+  "Raftoral__KeyWait",
+  "raftoral",
+  sizeof(Raftoral__KeyWait),
+  4,
+  raftoral__key_wait__field_descriptors,
+  raftoral__key_wait__field_indices_by_name,
+  1,  raftoral__key_wait__number_ranges,
+  (ProtobufCMessageInit) raftoral__key_wait__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__blocked_run__field_descriptors[4] =

@@ -294,6 +294,7 @@ package enum AllMessages {
         GetStuckChildrenRequest.self,
         GetBlockedRunsRequest.self,
         GetBlockedRunsResponse.self,
+        KeyWait.self,
         BlockedRun.self,
         DeliverMessagesRequest.self,
         DeliverMessagesResponse.self,

@@ -44,7 +44,7 @@ public enum WaitReason: ProtobufEnum {
     case callbackLost
     /// A schedule that starts nothing.
     case scheduleStopped
-    /// Runs that hold all slots of a limit, and wait for children that wait for a limit.
+    /// Runs that hold keys of objects or all slots of a limit, and wait for children that need them.
     case deadlock
     /// A jump in the failed runs of a type.
     case runsFail
@@ -54,6 +54,8 @@ public enum WaitReason: ProtobufEnum {
     case terminated
     /// A namespace that refuses starts, because it has reached a quota.
     case quota
+    /// Keys of objects whose holder is stuck, or whose calls wait for long.
+    case keyBlocked
     /// Waiting normally.
     /// for a worker or a limit, and not for long.
     case queued
@@ -64,6 +66,8 @@ public enum WaitReason: ProtobufEnum {
     case paused
     case workflowPaused
     case child
+    /// A call of an object, behind the call that holds its key.
+    case key
     /// Of Nexus: started, or before its second attempt.
     case operation
     case timer
@@ -109,6 +113,8 @@ public enum WaitReason: ProtobufEnum {
         case 500: self = .stepPaused
         case 501: self = .stepInDoubt
         case 502: self = .stepOverdue
+        case 600: self = .key
+        case 601: self = .keyBlocked
         default: self = .unrecognized(rawValue)
         }
     }
@@ -149,6 +155,8 @@ public enum WaitReason: ProtobufEnum {
         case .stepPaused: 500
         case .stepInDoubt: 501
         case .stepOverdue: 502
+        case .key: 600
+        case .keyBlocked: 601
         case .unrecognized(let number): number
         }
     }
@@ -382,8 +390,10 @@ public struct GetOverviewResponse: WireMessage {
     public var stuckProblemCount: UInt32
     /// The sums of the problems that are no stuck runs, by reason.
     public var findings: [WaitCount]
+    /// Between nodes: a cycle of calls in these may pass through other shards.
+    public var namespacesWithKeyWaits: [String]
 
-    public init(health: Health = .unspecified, verdict: String = "", cluster: ClusterReport, problems: [WorkflowProblem] = [], omittedProblemCount: UInt32 = 0, waiting: [WaitCount] = [], types: [TypeReport] = [], omittedTypeCount: UInt32 = 0, runningCount: UInt64 = 0, stuckCount: UInt64 = 0, stuckQuery: String = "", nowMilliseconds: Int64 = 0, stateMilliseconds: Int64 = 0, learnsAboutWorkers: Bool = false, namespaces: [String] = [], runningActivityCount: UInt64 = 0, stuckActivityCount: UInt64 = 0, failingCallbackCount: UInt64 = 0, runningOperationCount: UInt64 = 0, stuckOperationCount: UInt64 = 0, role: String = "", usage: NamespaceUsage? = nil, summary: OverallSummary? = nil, failures: [FailureGroup] = [], omittedFailureCount: UInt32 = 0, failedCount: UInt64 = 0, isFailedCountEstimate: Bool = false, stuckProblemCount: UInt32 = 0, findings: [WaitCount] = []) {
+    public init(health: Health = .unspecified, verdict: String = "", cluster: ClusterReport, problems: [WorkflowProblem] = [], omittedProblemCount: UInt32 = 0, waiting: [WaitCount] = [], types: [TypeReport] = [], omittedTypeCount: UInt32 = 0, runningCount: UInt64 = 0, stuckCount: UInt64 = 0, stuckQuery: String = "", nowMilliseconds: Int64 = 0, stateMilliseconds: Int64 = 0, learnsAboutWorkers: Bool = false, namespaces: [String] = [], runningActivityCount: UInt64 = 0, stuckActivityCount: UInt64 = 0, failingCallbackCount: UInt64 = 0, runningOperationCount: UInt64 = 0, stuckOperationCount: UInt64 = 0, role: String = "", usage: NamespaceUsage? = nil, summary: OverallSummary? = nil, failures: [FailureGroup] = [], omittedFailureCount: UInt32 = 0, failedCount: UInt64 = 0, isFailedCountEstimate: Bool = false, stuckProblemCount: UInt32 = 0, findings: [WaitCount] = [], namespacesWithKeyWaits: [String] = []) {
         self.health = health
         self.verdict = verdict
         self.cluster = cluster
@@ -413,6 +423,7 @@ public struct GetOverviewResponse: WireMessage {
         self.isFailedCountEstimate = isFailedCountEstimate
         self.stuckProblemCount = stuckProblemCount
         self.findings = findings
+        self.namespacesWithKeyWaits = namespacesWithKeyWaits
     }
 }
 
@@ -459,11 +470,13 @@ extension GetOverviewResponse: ProtobufMessage {
             failedCount: raw.pointee.failed_count,
             isFailedCountEstimate: raw.pointee.is_failed_count_estimate != 0,
             stuckProblemCount: raw.pointee.stuck_problem_count,
-            findings: try FieldReader.list(raw.pointee.n_findings, raw.pointee.findings) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GetOverviewResponse.findings") })
+            findings: try FieldReader.list(raw.pointee.n_findings, raw.pointee.findings) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GetOverviewResponse.findings") },
+            namespacesWithKeyWaits: try FieldReader.list(raw.pointee.n_namespaces_with_key_waits, raw.pointee.namespaces_with_key_waits) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.GetOverviewResponse.namespaces_with_key_waits") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.namespacesWithKeyWaits.reversed() { writer.text(600, element) }
         for element in self.findings.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(186, since: mark) } }
         if self.stuckProblemCount != 0 { writer.varint(185, UInt64(truncatingIfNeeded: self.stuckProblemCount)) }
         if self.isFailedCountEstimate { writer.varint(184, self.isFailedCountEstimate ? 1 : 0) }

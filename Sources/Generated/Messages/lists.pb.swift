@@ -270,10 +270,16 @@ public struct GetBlockedRunsRequest: WireMessage {
     public var namespace: String
     /// Instead of runs.
     public var asksForBusyQueues: Bool
+    /// Likewise.
+    public var asksForKeyWaits: Bool
+    /// Where those begin; none: at the holders of the keys for which calls have waited.
+    public var workflowIDs: [String]
 
-    public init(namespace: String = "", asksForBusyQueues: Bool = false) {
+    public init(namespace: String = "", asksForBusyQueues: Bool = false, asksForKeyWaits: Bool = false, workflowIDs: [String] = []) {
         self.namespace = namespace
         self.asksForBusyQueues = asksForBusyQueues
+        self.asksForKeyWaits = asksForKeyWaits
+        self.workflowIDs = workflowIDs
     }
 }
 
@@ -293,11 +299,15 @@ extension GetBlockedRunsRequest: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetBlockedRunsRequest.namespace"),
-            asksForBusyQueues: raw.pointee.asks_for_busy_queues != 0)
+            asksForBusyQueues: raw.pointee.asks_for_busy_queues != 0,
+            asksForKeyWaits: raw.pointee.asks_for_key_waits != 0,
+            workflowIDs: try FieldReader.list(raw.pointee.n_workflow_ids, raw.pointee.workflow_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.GetBlockedRunsRequest.workflow_ids") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.workflowIDs.reversed() { writer.text(4, element) }
+        if self.asksForKeyWaits { writer.varint(3, self.asksForKeyWaits ? 1 : 0) }
         if self.asksForBusyQueues { writer.varint(2, self.asksForBusyQueues ? 1 : 0) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
@@ -309,11 +319,13 @@ public struct GetBlockedRunsResponse: WireMessage {
     public var limits: [[UInt8]]
     /// Workers run activities of these.
     public var busyQueues: [String]
+    public var keyWaits: [KeyWait]
 
-    public init(runs: [BlockedRun] = [], limits: [[UInt8]] = [], busyQueues: [String] = []) {
+    public init(runs: [BlockedRun] = [], limits: [[UInt8]] = [], busyQueues: [String] = [], keyWaits: [KeyWait] = []) {
         self.runs = runs
         self.limits = limits
         self.busyQueues = busyQueues
+        self.keyWaits = keyWaits
     }
 }
 
@@ -334,14 +346,62 @@ extension GetBlockedRunsResponse: ProtobufMessage {
         self.init(
             runs: try FieldReader.list(raw.pointee.n_runs, raw.pointee.runs) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GetBlockedRunsResponse.runs") },
             limits: try FieldReader.list(raw.pointee.n_limits, raw.pointee.limits) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
-            busyQueues: try FieldReader.list(raw.pointee.n_busy_queues, raw.pointee.busy_queues) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.GetBlockedRunsResponse.busy_queues") })
+            busyQueues: try FieldReader.list(raw.pointee.n_busy_queues, raw.pointee.busy_queues) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.GetBlockedRunsResponse.busy_queues") },
+            keyWaits: try FieldReader.list(raw.pointee.n_key_waits, raw.pointee.key_waits) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GetBlockedRunsResponse.key_waits") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.keyWaits.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
         for element in self.busyQueues.reversed() { writer.text(3, element) }
         for element in self.limits.reversed() { writer.bytes(2, element) }
         for element in self.runs.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
+    }
+}
+
+/// A run that waits only for its children, or for the holder of its key.
+public struct KeyWait: WireMessage {
+    public var workflowID: String
+    public var runUUID: String
+    /// Of workflows. The end of any of them may let the run continue.
+    public var awaitedIDs: [String]
+    public var holdsKey: Bool
+
+    public init(workflowID: String = "", runUUID: String = "", awaitedIDs: [String] = [], holdsKey: Bool = false) {
+        self.workflowID = workflowID
+        self.runUUID = runUUID
+        self.awaitedIDs = awaitedIDs
+        self.holdsKey = holdsKey
+    }
+}
+
+extension KeyWait: ProtobufMessage {
+    public typealias Raw = Raftoral__KeyWait
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__key_wait__init(raw) }
+    public static var protobufName: StaticString { "raftoral.KeyWait" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__key_wait__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.KeyWait.workflow_id"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.KeyWait.run_uuid"),
+            awaitedIDs: try FieldReader.list(raw.pointee.n_awaited_ids, raw.pointee.awaited_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.KeyWait.awaited_ids") },
+            holdsKey: raw.pointee.holds_key != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.holdsKey { writer.varint(4, self.holdsKey ? 1 : 0) }
+        for element in self.awaitedIDs.reversed() { writer.text(3, element) }
+        if !self.runUUID.isEmpty { writer.text(2, self.runUUID) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 

@@ -158,7 +158,7 @@ typedef enum _Raftoral__WaitReason {
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_SCHEDULE_STOPPED = 152,
   /*
-   * runs that hold all slots of a limit, and wait for children that wait for a limit
+   * runs that hold keys of objects or all slots of a limit, and wait for children that need them
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_DEADLOCK = 153,
   /*
@@ -178,6 +178,10 @@ typedef enum _Raftoral__WaitReason {
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_QUOTA = 157,
   /*
+   * keys of objects whose holder is stuck, or whose calls wait for long
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_KEY_BLOCKED = 601,
+  /*
    * Waiting normally.
    */
   /*
@@ -195,6 +199,10 @@ typedef enum _Raftoral__WaitReason {
   RAFTORAL__WAIT_REASON__WAIT_REASON_PAUSED = 9,
   RAFTORAL__WAIT_REASON__WAIT_REASON_WORKFLOW_PAUSED = 95,
   RAFTORAL__WAIT_REASON__WAIT_REASON_CHILD = 10,
+  /*
+   * a call of an object, behind the call that holds its key
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_KEY = 600,
   /*
    * of Nexus: started, or before its second attempt
    */
@@ -392,10 +400,15 @@ struct  Raftoral__GetOverviewResponse
    */
   size_t n_findings;
   Raftoral__WaitCount **findings;
+  /*
+   * between nodes: a cycle of calls in these may pass through other shards
+   */
+  size_t n_namespaces_with_key_waits;
+  char **namespaces_with_key_waits;
 };
 #define RAFTORAL__GET_OVERVIEW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_overview_response__descriptor) \
-    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, NULL, NULL, 0,NULL, 0, 0, 0, 0, 0,NULL }
+    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, NULL, NULL, 0,NULL, 0, 0, 0, 0, 0,NULL, 0,NULL }
 
 
 /*

@@ -24,6 +24,7 @@ typedef struct Raftoral__ListedRun Raftoral__ListedRun;
 typedef struct Raftoral__GetStuckChildrenRequest Raftoral__GetStuckChildrenRequest;
 typedef struct Raftoral__GetBlockedRunsRequest Raftoral__GetBlockedRunsRequest;
 typedef struct Raftoral__GetBlockedRunsResponse Raftoral__GetBlockedRunsResponse;
+typedef struct Raftoral__KeyWait Raftoral__KeyWait;
 typedef struct Raftoral__BlockedRun Raftoral__BlockedRun;
 
 
@@ -161,10 +162,19 @@ struct  Raftoral__GetBlockedRunsRequest
    * instead of runs
    */
   protobuf_c_boolean asks_for_busy_queues;
+  /*
+   * likewise
+   */
+  protobuf_c_boolean asks_for_key_waits;
+  /*
+   * where those begin; none: at the holders of the keys for which calls have waited
+   */
+  size_t n_workflow_ids;
+  char **workflow_ids;
 };
 #define RAFTORAL__GET_BLOCKED_RUNS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_blocked_runs_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, 0,NULL }
 
 
 struct  Raftoral__GetBlockedRunsResponse
@@ -182,10 +192,32 @@ struct  Raftoral__GetBlockedRunsResponse
    */
   size_t n_busy_queues;
   char **busy_queues;
+  size_t n_key_waits;
+  Raftoral__KeyWait **key_waits;
 };
 #define RAFTORAL__GET_BLOCKED_RUNS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_blocked_runs_response__descriptor) \
-    , 0,NULL, 0,NULL, 0,NULL }
+    , 0,NULL, 0,NULL, 0,NULL, 0,NULL }
+
+
+/*
+ * A run that waits only for its children, or for the holder of its key.
+ */
+struct  Raftoral__KeyWait
+{
+  ProtobufCMessage base;
+  char *workflow_id;
+  char *run_uuid;
+  /*
+   * of workflows. The end of any of them may let the run continue
+   */
+  size_t n_awaited_ids;
+  char **awaited_ids;
+  protobuf_c_boolean holds_key;
+};
+#define RAFTORAL__KEY_WAIT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__key_wait__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0 }
 
 
 /*
@@ -363,6 +395,25 @@ Raftoral__GetBlockedRunsResponse *
 void   raftoral__get_blocked_runs_response__free_unpacked
                      (Raftoral__GetBlockedRunsResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__KeyWait methods */
+void   raftoral__key_wait__init
+                     (Raftoral__KeyWait         *message);
+size_t raftoral__key_wait__get_packed_size
+                     (const Raftoral__KeyWait   *message);
+size_t raftoral__key_wait__pack
+                     (const Raftoral__KeyWait   *message,
+                      uint8_t             *out);
+size_t raftoral__key_wait__pack_to_buffer
+                     (const Raftoral__KeyWait   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__KeyWait *
+       raftoral__key_wait__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__key_wait__free_unpacked
+                     (Raftoral__KeyWait *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__BlockedRun methods */
 void   raftoral__blocked_run__init
                      (Raftoral__BlockedRun         *message);
@@ -407,6 +458,9 @@ typedef void (*Raftoral__GetBlockedRunsRequest_Closure)
                   void *closure_data);
 typedef void (*Raftoral__GetBlockedRunsResponse_Closure)
                  (const Raftoral__GetBlockedRunsResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__KeyWait_Closure)
+                 (const Raftoral__KeyWait *message,
                   void *closure_data);
 typedef void (*Raftoral__BlockedRun_Closure)
                  (const Raftoral__BlockedRun *message,
@@ -464,6 +518,7 @@ extern const ProtobufCMessageDescriptor raftoral__listed_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_stuck_children_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_blocked_runs_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_blocked_runs_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__key_wait__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__blocked_run__descriptor;
 extern const ProtobufCServiceDescriptor raftoral__shard_list_service__descriptor;
 

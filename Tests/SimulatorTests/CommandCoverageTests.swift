@@ -8,6 +8,7 @@ final class CommandCoverageTests: XCTestCase {
     private static let exemptions = [
         "WorkflowCommand.timerFire": "Only earlier releases propose it.",
         "ExecutionCommand.adoptFunctions": "It converts runs of release 0.1.0, which no new cluster has.",
+        "ExecutionCommand.decideObjects": "It is for namespaces of earlier releases, which no new cluster has.",
     ]
 
     func testEveryScenarioEndsInACalmClusterAndEveryCommandIsAccepted() throws {

@@ -15,11 +15,12 @@ package struct StableHash {
     package init(seed: UInt64 = 0xCBF2_9CE4_8422_2325) { value = seed }
 
     /// This hash finds a workflow once there are several groups. Tokens outlive upgrades, so they have it already.
-    package static func workflow(_ workflowID: String, in namespace: String) -> UInt64 {
+    /// - Parameter hasObjects: the namespace has them, so a call has the hash of its object.
+    package static func workflow(_ workflowID: String, in namespace: String, hasObjects: Bool = true) -> UInt64 {
         var hash = StableHash()
         hash.add(namespace)
         hash.add(0)
-        hash.add(scattersCalls ? workflowID : ObjectID.text(ofCall: workflowID) ?? workflowID)
+        hash.add(hasObjects && !scattersCalls ? ObjectID.text(ofCall: workflowID) ?? workflowID : workflowID)
         return hash.mixed
     }
 

@@ -36,6 +36,8 @@ package final class Router {
     package var standingOfNumber: (UInt32) -> NamespaceStanding = { _ in .unknown }
     /// The range of a namespace of which this node's group owns a shard.
     package var rangeOfName: (String) -> HashRange? = { _ in nil }
+    /// Whether this group has a shard of the namespace, and that has no objects.
+    package var lacksObjects: (String) -> Bool = { _ in false }
     package var rangeOfNumber: (UInt32) -> HashRange? = { _ in nil }
     /// The cluster has, or had, a node outside group 1. So all nodes understand `CallRouting`. Set it after `serveGroups`.
     package var isAmongGroups = false

@@ -68,7 +68,7 @@ package struct CommandSummary {
         case .terminateStandaloneOperation(let command): destroys(command.request.operationID)
         case .deleteStandaloneOperation(let command): destroys(command.request.operationID)
         case .discardRun(let command): destroys(command.execution.workflowID)
-        case .beginImport, .updateImport, .setGate: concerns(namespace)
+        case .beginImport, .updateImport, .setGate, .decideObjects: concerns(namespace)
         case .importRun(let command): concerns(command.execution.workflowID)
         case .markRun(let command): concerns(command.execution.workflowID)
         case .holdRun(let command): concerns(command.execution.workflowID)

@@ -326,6 +326,7 @@ package final class EngineMachine: StateMachine {
 
     package func begin(level: UInt32, milliseconds: Int64, random: inout SeededRandom) {
         engine.begin(level: level, requestKey: SipKey(low: random.next(), high: random.next()), at: milliseconds)
+        if engine.rules.hasObjects { engine.namespaces.decide(.enabled, for: engine.namespaces.standard) }
     }
 
     package func didRewind(to index: LogIndex) {

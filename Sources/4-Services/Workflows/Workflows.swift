@@ -66,6 +66,7 @@ package final class Workflows: GroupService {
             call.respond(response)
         }
         router.hasNamespace = { [machine] in machine.engine.namespaces[$0] != nil }
+        router.lacksObjects = { [machine] in machine.engine.namespaces[$0]?.hasObjects == false }
         router.rangeOfName = { [machine] in machine.engine.namespaces[$0]?.range }
         router.rangeOfNumber = { [machine] in machine.engine.namespaces[number: $0]?.range }
         router.standingOfName = { [machine] in machine.engine.namespaces.standing(of: $0) }

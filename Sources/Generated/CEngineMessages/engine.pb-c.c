@@ -3958,6 +3958,51 @@ void   raftoral__engine__delete_object__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__delete_object__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__decide_objects__init
+                     (Raftoral__Engine__DecideObjects         *message)
+{
+  static const Raftoral__Engine__DecideObjects init_value = RAFTORAL__ENGINE__DECIDE_OBJECTS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__decide_objects__get_packed_size
+                     (const Raftoral__Engine__DecideObjects *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__decide_objects__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__decide_objects__pack
+                     (const Raftoral__Engine__DecideObjects *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__decide_objects__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__decide_objects__pack_to_buffer
+                     (const Raftoral__Engine__DecideObjects *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__decide_objects__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__DecideObjects *
+       raftoral__engine__decide_objects__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__DecideObjects *)
+     protobuf_c_message_unpack (&raftoral__engine__decide_objects__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__decide_objects__free_unpacked
+                     (Raftoral__Engine__DecideObjects *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__decide_objects__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__object_call__init
                      (Raftoral__Engine__ObjectCall         *message)
 {
@@ -5809,7 +5854,7 @@ void   raftoral__engine__answer_step__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[93] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[94] =
 {
   {
     "start",
@@ -6927,6 +6972,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "decide_objects",
+    609,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, decide_objects),
+    &raftoral__engine__decide_objects__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -6952,6 +7009,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   78,   /* field[78] = copy_settings */
   31,   /* field[31] = create_schedule */
   85,   /* field[85] = decide_attempt */
+  93,   /* field[93] = decide_objects */
   29,   /* field[29] = delete */
   51,   /* field[51] = delete_endpoint */
   28,   /* field[28] = delete_namespace */
@@ -7023,7 +7081,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[24 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[25 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -7049,7 +7107,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 540, 89 },
   { 580, 90 },
   { 600, 91 },
-  { 0, 93 }
+  { 609, 93 },
+  { 0, 94 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -7059,10 +7118,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  93,
+  94,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  24,  raftoral__engine__execution_command__number_ranges,
+  25,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8737,7 +8796,7 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__limits_entr
   (ProtobufCMessageInit) raftoral__engine__namespace_record__limits_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[26] =
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[27] =
 {
   {
     "number",
@@ -9051,6 +9110,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "object_support",
+    600,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, object_support),
+    &raftoral__engine__object_support__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__namespace_record__field_indices_by_name[] = {
   24,   /* field[24] = allotment */
@@ -9070,6 +9141,7 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   25,   /* field[25] = may_lack_limits */
   1,   /* field[1] = name */
   0,   /* field[0] = number */
+  26,   /* field[26] = object_support */
   5,   /* field[5] = owner_email */
   10,   /* field[10] = queues */
   23,   /* field[23] = quota_edition */
@@ -9080,7 +9152,7 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   19,   /* field[19] = shard_group_ids */
   18,   /* field[18] = stub_task */
 };
-static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[8 + 1] =
+static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[9 + 1] =
 {
   { 1, 0 },
   { 170, 11 },
@@ -9090,7 +9162,8 @@ static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges
   { 220, 18 },
   { 330, 19 },
   { 360, 23 },
-  { 0, 26 }
+  { 600, 26 },
+  { 0, 27 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor =
 {
@@ -9100,10 +9173,10 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor 
   "Raftoral__Engine__NamespaceRecord",
   "raftoral.engine",
   sizeof(Raftoral__Engine__NamespaceRecord),
-  26,
+  27,
   raftoral__engine__namespace_record__field_descriptors,
   raftoral__engine__namespace_record__field_indices_by_name,
-  8,  raftoral__engine__namespace_record__number_ranges,
+  9,  raftoral__engine__namespace_record__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__namespace_record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -14670,6 +14743,44 @@ const ProtobufCMessageDescriptor raftoral__engine__delete_object__descriptor =
   (ProtobufCMessageInit) raftoral__engine__delete_object__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__engine__decide_objects__field_descriptors[1] =
+{
+  {
+    "is_enabled",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DecideObjects, is_enabled),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__decide_objects__field_indices_by_name[] = {
+  0,   /* field[0] = is_enabled */
+};
+static const ProtobufCIntRange raftoral__engine__decide_objects__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__decide_objects__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.DecideObjects",
+  "DecideObjects",
+  "Raftoral__Engine__DecideObjects",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__DecideObjects),
+  1,
+  raftoral__engine__decide_objects__field_descriptors,
+  raftoral__engine__decide_objects__field_indices_by_name,
+  1,  raftoral__engine__decide_objects__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__decide_objects__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__engine__object_call__field_descriptors[6] =
 {
   {
@@ -17620,7 +17731,7 @@ const ProtobufCMessageDescriptor raftoral__engine__message_key__descriptor =
   (ProtobufCMessageInit) raftoral__engine__message_key__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__message_turns__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__message_turns__field_descriptors[6] =
 {
   {
     "awaited",
@@ -17682,9 +17793,22 @@ static const ProtobufCFieldDescriptor raftoral__engine__message_turns__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "has_objects",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageTurns, has_objects),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__message_turns__field_indices_by_name[] = {
   0,   /* field[0] = awaited */
+  5,   /* field[5] = has_objects */
   4,   /* field[4] = namespace */
   3,   /* field[3] = next_run */
   2,   /* field[2] = owed */
@@ -17693,7 +17817,7 @@ static const unsigned raftoral__engine__message_turns__field_indices_by_name[] =
 static const ProtobufCIntRange raftoral__engine__message_turns__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__message_turns__descriptor =
 {
@@ -17703,7 +17827,7 @@ const ProtobufCMessageDescriptor raftoral__engine__message_turns__descriptor =
   "Raftoral__Engine__MessageTurns",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MessageTurns),
-  5,
+  6,
   raftoral__engine__message_turns__field_descriptors,
   raftoral__engine__message_turns__field_indices_by_name,
   1,  raftoral__engine__message_turns__number_ranges,
@@ -20258,6 +20382,36 @@ const ProtobufCEnumDescriptor raftoral__engine__stub_task__descriptor =
   raftoral__engine__stub_task__enum_values_by_name,
   1,
   raftoral__engine__stub_task__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue raftoral__engine__object_support__enum_values_by_number[3] =
+{
+  { "OBJECT_SUPPORT_UNDECIDED", "RAFTORAL__ENGINE__OBJECT_SUPPORT__OBJECT_SUPPORT_UNDECIDED", 0 },
+  { "OBJECT_SUPPORT_ENABLED", "RAFTORAL__ENGINE__OBJECT_SUPPORT__OBJECT_SUPPORT_ENABLED", 1 },
+  { "OBJECT_SUPPORT_DISABLED", "RAFTORAL__ENGINE__OBJECT_SUPPORT__OBJECT_SUPPORT_DISABLED", 2 },
+};
+static const ProtobufCIntRange raftoral__engine__object_support__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex raftoral__engine__object_support__enum_values_by_name[3] =
+{
+  { "OBJECT_SUPPORT_DISABLED", 2 },
+  { "OBJECT_SUPPORT_ENABLED", 1 },
+  { "OBJECT_SUPPORT_UNDECIDED", 0 },
+};
+const ProtobufCEnumDescriptor raftoral__engine__object_support__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ObjectSupport",
+  "ObjectSupport",
+  "Raftoral__Engine__ObjectSupport",
+  "raftoral.engine",
+  3,
+  raftoral__engine__object_support__enum_values_by_number,
+  3,
+  raftoral__engine__object_support__enum_values_by_name,
+  1,
+  raftoral__engine__object_support__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
 static const ProtobufCEnumValue raftoral__engine__call_phase__enum_values_by_number[3] =

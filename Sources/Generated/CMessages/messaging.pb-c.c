@@ -379,6 +379,96 @@ void   raftoral__find_partners_response__free_unpacked
   assert(message->base.descriptor == &raftoral__find_partners_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__find_object_ids_request__init
+                     (Raftoral__FindObjectIDsRequest         *message)
+{
+  static const Raftoral__FindObjectIDsRequest init_value = RAFTORAL__FIND_OBJECT_IDS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__find_object_ids_request__get_packed_size
+                     (const Raftoral__FindObjectIDsRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__find_object_ids_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__find_object_ids_request__pack
+                     (const Raftoral__FindObjectIDsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__find_object_ids_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__find_object_ids_request__pack_to_buffer
+                     (const Raftoral__FindObjectIDsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__find_object_ids_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__FindObjectIDsRequest *
+       raftoral__find_object_ids_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__FindObjectIDsRequest *)
+     protobuf_c_message_unpack (&raftoral__find_object_ids_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__find_object_ids_request__free_unpacked
+                     (Raftoral__FindObjectIDsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__find_object_ids_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__find_object_ids_response__init
+                     (Raftoral__FindObjectIDsResponse         *message)
+{
+  static const Raftoral__FindObjectIDsResponse init_value = RAFTORAL__FIND_OBJECT_IDS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__find_object_ids_response__get_packed_size
+                     (const Raftoral__FindObjectIDsResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__find_object_ids_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__find_object_ids_response__pack
+                     (const Raftoral__FindObjectIDsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__find_object_ids_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__find_object_ids_response__pack_to_buffer
+                     (const Raftoral__FindObjectIDsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__find_object_ids_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__FindObjectIDsResponse *
+       raftoral__find_object_ids_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__FindObjectIDsResponse *)
+     protobuf_c_message_unpack (&raftoral__find_object_ids_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__find_object_ids_response__free_unpacked
+                     (Raftoral__FindObjectIDsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__find_object_ids_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor raftoral__deliver_messages_request__field_descriptors[3] =
 {
   {
@@ -863,17 +953,95 @@ const ProtobufCMessageDescriptor raftoral__find_partners_response__descriptor =
   (ProtobufCMessageInit) raftoral__find_partners_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor raftoral__message_service__method_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__find_object_ids_request__field_descriptors[1] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FindObjectIDsRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__find_object_ids_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+};
+static const ProtobufCIntRange raftoral__find_object_ids_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__find_object_ids_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.FindObjectIDsRequest",
+  "FindObjectIDsRequest",
+  "Raftoral__FindObjectIDsRequest",
+  "raftoral",
+  sizeof(Raftoral__FindObjectIDsRequest),
+  1,
+  raftoral__find_object_ids_request__field_descriptors,
+  raftoral__find_object_ids_request__field_indices_by_name,
+  1,  raftoral__find_object_ids_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__find_object_ids_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__find_object_ids_response__field_descriptors[1] =
+{
+  {
+    "has_ordinary_runs",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FindObjectIDsResponse, has_ordinary_runs),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__find_object_ids_response__field_indices_by_name[] = {
+  0,   /* field[0] = has_ordinary_runs */
+};
+static const ProtobufCIntRange raftoral__find_object_ids_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__find_object_ids_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.FindObjectIDsResponse",
+  "FindObjectIDsResponse",
+  "Raftoral__FindObjectIDsResponse",
+  "raftoral",
+  sizeof(Raftoral__FindObjectIDsResponse),
+  1,
+  raftoral__find_object_ids_response__field_descriptors,
+  raftoral__find_object_ids_response__field_indices_by_name,
+  1,  raftoral__find_object_ids_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__find_object_ids_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCMethodDescriptor raftoral__message_service__method_descriptors[5] =
 {
   { "DeliverMessages", &raftoral__deliver_messages_request__descriptor, &raftoral__deliver_messages_response__descriptor },
   { "ConfirmAnswers", &raftoral__confirm_answers_request__descriptor, &raftoral__confirm_answers_response__descriptor },
   { "FindLastRuns", &raftoral__find_last_runs_request__descriptor, &raftoral__find_last_runs_response__descriptor },
   { "FindPartners", &raftoral__find_partners_request__descriptor, &raftoral__find_partners_response__descriptor },
+  { "FindObjectIDs", &raftoral__find_object_ids_request__descriptor, &raftoral__find_object_ids_response__descriptor },
 };
 const unsigned raftoral__message_service__method_indices_by_name[] = {
   1,        /* ConfirmAnswers */
   0,        /* DeliverMessages */
   2,        /* FindLastRuns */
+  4,        /* FindObjectIDs */
   3         /* FindPartners */
 };
 const ProtobufCServiceDescriptor raftoral__message_service__descriptor =
@@ -883,7 +1051,7 @@ const ProtobufCServiceDescriptor raftoral__message_service__descriptor =
   "MessageService",
   "Raftoral__MessageService",
   "raftoral",
-  4,
+  5,
   raftoral__message_service__method_descriptors,
   raftoral__message_service__method_indices_by_name
 };
@@ -918,6 +1086,14 @@ void raftoral__message_service__find_partners(ProtobufCService *service,
 {
   assert(service->descriptor == &raftoral__message_service__descriptor);
   service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__message_service__find_object_ids(ProtobufCService *service,
+                                                const Raftoral__FindObjectIDsRequest *input,
+                                                Raftoral__FindObjectIDsResponse_Closure closure,
+                                                void *closure_data)
+{
+  assert(service->descriptor == &raftoral__message_service__descriptor);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__message_service__init (Raftoral__MessageService_Service *service,
                                       Raftoral__MessageService_ServiceDestroy destroy)

@@ -8489,7 +8489,7 @@ const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor =
   (ProtobufCMessageInit) raftoral__forwarded_call__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[20] =
+static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[21] =
 {
   {
     "group_id",
@@ -8720,6 +8720,18 @@ static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "plain_hash",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, plain_hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "visit",
     320,
     PROTOBUF_C_LABEL_NONE,
@@ -8746,19 +8758,20 @@ static const unsigned raftoral__call_routing__field_indices_by_name[] = {
   7,   /* field[7] = needs_admission */
   8,   /* field[8] = needs_quota */
   15,   /* field[15] = obstacle_to_waiting */
+  19,   /* field[19] = plain_hash */
   9,   /* field[9] = principal */
   18,   /* field[18] = relay */
   17,   /* field[17] = shard_need */
   13,   /* field[13] = supported_features */
   11,   /* field[11] = traceparent */
   12,   /* field[12] = tracestate */
-  19,   /* field[19] = visit */
+  20,   /* field[20] = visit */
 };
 static const ProtobufCIntRange raftoral__call_routing__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 320, 19 },
-  { 0, 20 }
+  { 320, 20 },
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor raftoral__call_routing__descriptor =
 {
@@ -8768,7 +8781,7 @@ const ProtobufCMessageDescriptor raftoral__call_routing__descriptor =
   "Raftoral__CallRouting",
   "raftoral",
   sizeof(Raftoral__CallRouting),
-  20,
+  21,
   raftoral__call_routing__field_descriptors,
   raftoral__call_routing__field_indices_by_name,
   2,  raftoral__call_routing__number_ranges,
@@ -20220,23 +20233,25 @@ const ProtobufCEnumDescriptor raftoral__shard_need__descriptor =
   raftoral__shard_need__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCEnumValue raftoral__detour__enum_values_by_number[5] =
+static const ProtobufCEnumValue raftoral__detour__enum_values_by_number[6] =
 {
   { "NO_DETOUR", "RAFTORAL__DETOUR__NO_DETOUR", 0 },
   { "OTHER_NODE", "RAFTORAL__DETOUR__OTHER_NODE", 1 },
   { "OTHER_GROUP", "RAFTORAL__DETOUR__OTHER_GROUP", 2 },
   { "UNKNOWN_NAME", "RAFTORAL__DETOUR__UNKNOWN_NAME", 3 },
   { "ALL_SHARDS", "RAFTORAL__DETOUR__ALL_SHARDS", 4 },
+  { "PLAIN_HASH", "RAFTORAL__DETOUR__PLAIN_HASH", 5 },
 };
 static const ProtobufCIntRange raftoral__detour__value_ranges[] = {
-{0, 0},{0, 5}
+{0, 0},{0, 6}
 };
-static const ProtobufCEnumValueIndex raftoral__detour__enum_values_by_name[5] =
+static const ProtobufCEnumValueIndex raftoral__detour__enum_values_by_name[6] =
 {
   { "ALL_SHARDS", 4 },
   { "NO_DETOUR", 0 },
   { "OTHER_GROUP", 2 },
   { "OTHER_NODE", 1 },
+  { "PLAIN_HASH", 5 },
   { "UNKNOWN_NAME", 3 },
 };
 const ProtobufCEnumDescriptor raftoral__detour__descriptor =
@@ -20246,9 +20261,9 @@ const ProtobufCEnumDescriptor raftoral__detour__descriptor =
   "Detour",
   "Raftoral__Detour",
   "raftoral",
-  5,
+  6,
   raftoral__detour__enum_values_by_number,
-  5,
+  6,
   raftoral__detour__enum_values_by_name,
   1,
   raftoral__detour__value_ranges,

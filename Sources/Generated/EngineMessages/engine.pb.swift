@@ -115,6 +115,33 @@ public enum StubTask: ProtobufEnum {
     }
 }
 
+public enum ObjectSupport: ProtobufEnum {
+    case undecided
+    case enabled
+    /// It had ids with the prefix of objects, which keep their meaning.
+    case disabled
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .undecided
+        case 1: self = .enabled
+        case 2: self = .disabled
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .undecided: 0
+        case .enabled: 1
+        case .disabled: 2
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 public enum CallPhase: ProtobufEnum {
     /// It has not joined the line of its key.
     case delayed
@@ -435,6 +462,7 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case finishStep(ExecutionCommand.FinishStep)
     case grantKey(ExecutionCommand.GrantKey)
     case deleteObject(ExecutionCommand.DeleteObject)
+    case decideObjects(ExecutionCommand.DecideObjects)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -545,6 +573,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 580: self = .finishStep(try FieldReader.present(raw.pointee.finish_step, "raftoral.engine.ExecutionCommand.finish_step"))
         case 600: self = .grantKey(try FieldReader.present(raw.pointee.grant_key, "raftoral.engine.ExecutionCommand.grant_key"))
         case 601: self = .deleteObject(try FieldReader.present(raw.pointee.delete_object, "raftoral.engine.ExecutionCommand.delete_object"))
+        case 609: self = .decideObjects(try FieldReader.present(raw.pointee.decide_objects, "raftoral.engine.ExecutionCommand.decide_objects"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -552,6 +581,7 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .decideObjects(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(609, since: mark) }
         case .deleteObject(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(601, since: mark) }
         case .grantKey(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(600, since: mark) }
         case .finishStep(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(580, since: mark) }
@@ -1574,8 +1604,10 @@ public struct NamespaceRecord: ComparedByEncoding {
     public var hashRange: HashRange
     /// The store still has runs outside the range.
     public var hasStrays: Bool
+    /// From protocol level 10 on.
+    public var objectSupport: ObjectSupport
 
-    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, stubTask: StubTask = .nothing, shardGroupIDs: [GroupID] = [], awaitedGroupIDs: [GroupID] = [], settingsRevision: Int64 = 0, copyCount: UInt64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], quotaEdition: UInt64 = 0, allotment: Allotment? = nil, mayLackLimits: Bool = false, reportedByteCount: Int64 = 0, groupID: GroupID = 0, hashRange: HashRange = 0, hasStrays: Bool = false) {
+    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, stubTask: StubTask = .nothing, shardGroupIDs: [GroupID] = [], awaitedGroupIDs: [GroupID] = [], settingsRevision: Int64 = 0, copyCount: UInt64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], quotaEdition: UInt64 = 0, allotment: Allotment? = nil, mayLackLimits: Bool = false, reportedByteCount: Int64 = 0, groupID: GroupID = 0, hashRange: HashRange = 0, hasStrays: Bool = false, objectSupport: ObjectSupport = .undecided) {
         self.number = number
         self.name = name
         self.id = id
@@ -1602,6 +1634,7 @@ public struct NamespaceRecord: ComparedByEncoding {
         self.groupID = groupID
         self.hashRange = hashRange
         self.hasStrays = hasStrays
+        self.objectSupport = objectSupport
     }
 }
 
@@ -1651,11 +1684,13 @@ extension NamespaceRecord: ProtobufMessage {
             reportedByteCount: raw.pointee.reported_byte_count,
             groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.engine.NamespaceRecord.group_id"),
             hashRange: HashRange(rawValue: raw.pointee.hash_range),
-            hasStrays: raw.pointee.has_strays != 0)
+            hasStrays: raw.pointee.has_strays != 0,
+            objectSupport: ObjectSupport(rawValue: Int32(truncatingIfNeeded: raw.pointee.object_support.rawValue)))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.objectSupport.rawValue != 0 { writer.varint(600, UInt64(truncatingIfNeeded: self.objectSupport.rawValue)) }
         if self.mayLackLimits { writer.varint(362, self.mayLackLimits ? 1 : 0) }
         if let value = self.allotment { do { let mark = writer.count; value.write(to: &writer); writer.header(361, since: mark) } }
         if self.quotaEdition != 0 { writer.varint(360, UInt64(truncatingIfNeeded: self.quotaEdition)) }
@@ -4731,6 +4766,32 @@ extension ExecutionCommand.DeleteObject: ProtobufMapped {
     }
 }
 
+extension ExecutionCommand {
+    /// Whether a namespace from below protocol level 10 gets objects.
+    public struct DecideObjects: Equatable, Sendable {
+        public var isEnabled: Bool
+
+        public init(isEnabled: Bool = false) {
+            self.isEnabled = isEnabled
+        }
+    }
+}
+
+extension ExecutionCommand.DecideObjects: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__DecideObjects
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__decide_objects__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            isEnabled: raw.pointee.is_enabled != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.isEnabled { writer.varint(1, self.isEnabled ? 1 : 0) }
+    }
+}
+
 public struct ObjectCall: ComparedByEncoding {
     @usableFromInline final class Fields: @unchecked Sendable {
         @usableFromInline var objectID: String
@@ -6282,12 +6343,14 @@ public struct MessageTurns: ComparedByEncoding {
         @usableFromInline var owed: UInt64
         @usableFromInline var nextRun: LogIndex
         @usableFromInline var namespace: String
-        init(awaited: UInt64, previousRun: LogIndex, owed: UInt64, nextRun: LogIndex, namespace: String) {
+        @usableFromInline var hasObjects: Bool
+        init(awaited: UInt64, previousRun: LogIndex, owed: UInt64, nextRun: LogIndex, namespace: String, hasObjects: Bool) {
             self.awaited = awaited
             self.previousRun = previousRun
             self.owed = owed
             self.nextRun = nextRun
             self.namespace = namespace
+            self.hasObjects = hasObjects
         }
     }
 
@@ -6315,13 +6378,18 @@ public struct MessageTurns: ComparedByEncoding {
         _read { yield _fields.namespace }
         _modify { _own(); yield &_fields.namespace }
     }
+    /// Likewise.
+    @inlinable public var hasObjects: Bool {
+        _read { yield _fields.hasObjects }
+        _modify { _own(); yield &_fields.hasObjects }
+    }
 
-    public init(awaited: UInt64 = 0, previousRun: LogIndex = 0, owed: UInt64 = 0, nextRun: LogIndex = 0, namespace: String = "") {
-        _fields = Fields(awaited: awaited, previousRun: previousRun, owed: owed, nextRun: nextRun, namespace: namespace)
+    public init(awaited: UInt64 = 0, previousRun: LogIndex = 0, owed: UInt64 = 0, nextRun: LogIndex = 0, namespace: String = "", hasObjects: Bool = false) {
+        _fields = Fields(awaited: awaited, previousRun: previousRun, owed: owed, nextRun: nextRun, namespace: namespace, hasObjects: hasObjects)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(awaited: _fields.awaited, previousRun: _fields.previousRun, owed: _fields.owed, nextRun: _fields.nextRun, namespace: _fields.namespace) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(awaited: _fields.awaited, previousRun: _fields.previousRun, owed: _fields.owed, nextRun: _fields.nextRun, namespace: _fields.namespace, hasObjects: _fields.hasObjects) }
 }
 
 extension MessageTurns: ProtobufMessage {
@@ -6343,11 +6411,13 @@ extension MessageTurns: ProtobufMessage {
             previousRun: try FieldReader.identifier(raw.pointee.previous_run, "raftoral.engine.MessageTurns.previous_run"),
             owed: raw.pointee.owed,
             nextRun: try FieldReader.identifier(raw.pointee.next_run, "raftoral.engine.MessageTurns.next_run"),
-            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.engine.MessageTurns.namespace"))
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.engine.MessageTurns.namespace"),
+            hasObjects: raw.pointee.has_objects != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.hasObjects { writer.varint(6, self.hasObjects ? 1 : 0) }
         if !self.namespace.isEmpty { writer.text(5, self.namespace) }
         if self.nextRun.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.nextRun.rawValue)) }
         if self.owed != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.owed)) }

@@ -304,6 +304,8 @@ package enum AllMessages {
         FindLastRunsResponse.self,
         FindPartnersRequest.self,
         FindPartnersResponse.self,
+        FindObjectIDsRequest.self,
+        FindObjectIDsResponse.self,
         ReadObjectRequest.self,
         ReadObjectResponse.self,
         ObjectValue.self,

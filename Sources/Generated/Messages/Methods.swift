@@ -237,6 +237,7 @@ extension Method {
         Method("/raftoral.MessageService/ConfirmAnswers", role: .peer, audit: .none, level: 8, size: .peer),
         Method("/raftoral.MessageService/FindLastRuns", role: .peer, audit: .none, level: 8, size: .peer),
         Method("/raftoral.MessageService/FindPartners", role: .peer, audit: .none, level: 9, size: .peer, target: "namespace=1"),
+        Method("/raftoral.MessageService/FindObjectIDs", role: .peer, audit: .none, namespace: .existing, level: 10, size: .peer, target: "namespace=1"),
         Method("/grpc.health.v1.Health/Check", role: .anyone, audit: .none),
         Method("/grpc.health.v1.Health/Watch", role: .anyone, audit: .none),
         Method("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", role: .reader, audit: .none),

@@ -303,12 +303,78 @@ extension FindPartnersResponse: ProtobufMessage {
     }
 }
 
+public struct FindObjectIDsRequest: WireMessage {
+    public var namespace: String
+
+    public init(namespace: String = "") {
+        self.namespace = namespace
+    }
+}
+
+extension FindObjectIDsRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__FindObjectIDsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__find_object_ids_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.FindObjectIDsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__find_object_ids_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.FindObjectIDsRequest.namespace"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct FindObjectIDsResponse: WireMessage {
+    /// With the prefix of objects in their ids.
+    public var hasOrdinaryRuns: Bool
+
+    public init(hasOrdinaryRuns: Bool = false) {
+        self.hasOrdinaryRuns = hasOrdinaryRuns
+    }
+}
+
+extension FindObjectIDsResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__FindObjectIDsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__find_object_ids_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.FindObjectIDsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__find_object_ids_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            hasOrdinaryRuns: raw.pointee.has_ordinary_runs != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.hasOrdinaryRuns { writer.varint(1, self.hasOrdinaryRuns ? 1 : 0) }
+    }
+}
+
 /// The paths of `raftoral.MessageService`.
 public enum MessageServicePath {
     public static let deliverMessages = "/raftoral.MessageService/DeliverMessages"
     public static let confirmAnswers = "/raftoral.MessageService/ConfirmAnswers"
     public static let findLastRuns = "/raftoral.MessageService/FindLastRuns"
     public static let findPartners = "/raftoral.MessageService/FindPartners"
+    public static let findObjectIDs = "/raftoral.MessageService/FindObjectIDs"
 }
 
 extension DeliverMessagesRequest: MethodRequest {
@@ -329,5 +395,11 @@ extension FindLastRunsRequest: MethodRequest {
 extension FindPartnersRequest: MethodRequest {
     package typealias Answer = FindPartnersResponse
     package static var methodPath: String { MessageServicePath.findPartners }
+    package var requestedNamespace: String { namespace }
+}
+
+extension FindObjectIDsRequest: MethodRequest {
+    package typealias Answer = FindObjectIDsResponse
+    package static var methodPath: String { MessageServicePath.findObjectIDs }
     package var requestedNamespace: String { namespace }
 }

@@ -51,6 +51,8 @@ public enum Detour: ProtobufEnum {
     case unknownName
     /// The namespace is spread, and the call needs the whole range.
     case allShards
+    /// The namespace has no objects, so `plain_hash` names the shard.
+    case plainHash
     /// Of a later version of the contract.
     case unrecognized(Int32)
 
@@ -61,6 +63,7 @@ public enum Detour: ProtobufEnum {
         case 2: self = .otherGroup
         case 3: self = .unknownName
         case 4: self = .allShards
+        case 5: self = .plainHash
         default: self = .unrecognized(rawValue)
         }
     }
@@ -72,6 +75,7 @@ public enum Detour: ProtobufEnum {
         case .otherGroup: 2
         case .unknownName: 3
         case .allShards: 4
+        case .plainHash: 5
         case .unrecognized(let number): number
         }
     }
@@ -926,8 +930,10 @@ public struct CallRouting: WireMessage {
     public var hash: UInt64
     public var shardNeed: ShardNeed
     public var relay: Optional<Relay>
+    /// Not 0: the id looks like that of a call, and has this hash in a namespace without objects.
+    public var plainHash: UInt64
 
-    public init(groupID: GroupID = 0, clusterID: String = "", isAbandonedAnswer: Bool = false, isForLeader: Bool = false, namespace: String = "", namespaceOrdinal: UInt64 = 0, logMilliseconds: Int64 = 0, needsAdmission: Bool = false, needsQuota: Bool = false, principal: [UInt8] = [], lacksClusterRole: Bool = false, trace: TraceContext? = nil, supportedFeatures: String = "", visit: PollVisit? = nil, clientName: String = "", obstacleToWaiting: String = "", hash: UInt64 = 0, shardNeed: ShardNeed = .anyRange, relay: Relay? = nil) {
+    public init(groupID: GroupID = 0, clusterID: String = "", isAbandonedAnswer: Bool = false, isForLeader: Bool = false, namespace: String = "", namespaceOrdinal: UInt64 = 0, logMilliseconds: Int64 = 0, needsAdmission: Bool = false, needsQuota: Bool = false, principal: [UInt8] = [], lacksClusterRole: Bool = false, trace: TraceContext? = nil, supportedFeatures: String = "", visit: PollVisit? = nil, clientName: String = "", obstacleToWaiting: String = "", hash: UInt64 = 0, shardNeed: ShardNeed = .anyRange, relay: Relay? = nil, plainHash: UInt64 = 0) {
         self.groupID = groupID
         self.clusterID = clusterID
         self.isAbandonedAnswer = isAbandonedAnswer
@@ -947,6 +953,7 @@ public struct CallRouting: WireMessage {
         self.hash = hash
         self.shardNeed = shardNeed
         self.relay = relay
+        self.plainHash = plainHash
     }
 }
 
@@ -983,12 +990,14 @@ extension CallRouting: ProtobufMessage {
             obstacleToWaiting: try FieldReader.text(raw.pointee.obstacle_to_waiting, "raftoral.CallRouting.obstacle_to_waiting"),
             hash: raw.pointee.hash,
             shardNeed: ShardNeed(rawValue: Int32(truncatingIfNeeded: raw.pointee.shard_need.rawValue)),
-            relay: try FieldReader.message(raw.pointee.relay))
+            relay: try FieldReader.message(raw.pointee.relay),
+            plainHash: raw.pointee.plain_hash)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.visit { do { let mark = writer.count; value.write(to: &writer); writer.header(320, since: mark) } }
+        if self.plainHash != 0 { writer.varint(20, UInt64(truncatingIfNeeded: self.plainHash)) }
         if let value = self.relay { do { let mark = writer.count; value.write(to: &writer); writer.header(19, since: mark) } }
         if self.shardNeed.rawValue != 0 { writer.varint(18, UInt64(truncatingIfNeeded: self.shardNeed.rawValue)) }
         if self.hash != 0 { writer.varint(17, UInt64(truncatingIfNeeded: self.hash)) }

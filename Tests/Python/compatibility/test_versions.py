@@ -12,6 +12,7 @@ import re
 import signal
 import sqlite3
 
+import grpc
 import pytest
 import raftoral_pb2 as pb
 
@@ -35,8 +36,9 @@ from sharding.groups import Groups
 from storage import store_checks
 from storage.small_disks import start as start_on
 from support.digests import check_digests
-from support.nodes import PATIENCE, Processes, leader_and_followers, wait_for, wait_for_voters
-from support.temporal_player import Player, payloads
+from support.nodes import PATIENCE, Processes, failure, leader_and_followers, wait_for, wait_for_voters
+from support.object_player import ObjectPlayer
+from support.temporal_player import Player, command, payloads
 
 PREVIOUS = os.environ.get("RAFTORAL_PREVIOUS")
 pytestmark = pytest.mark.skipif(not PREVIOUS, reason="RAFTORAL_PREVIOUS is not set: make versions")
@@ -48,6 +50,8 @@ STORE_LEVEL = 7
 GROUPS_LEVEL = 8
 # The protocol level whose rules recorded_guarantees.py needs.
 GUARANTEES_LEVEL = 9
+# The first protocol level with objects.
+OBJECTS_LEVEL = 10
 
 
 @pytest.fixture
@@ -259,6 +263,41 @@ def test_shards_of_both_versions_finish_their_workflows_together(processes, prev
     exchange(nodes, 0, processes)
     asyncio.run(asyncio.wait_for(stored_runs.finish_all(processes, groups.entry, runs), PATIENCE))
     asyncio.run(asyncio.wait_for(stored_features.finish_all(processes, groups.entry, features), PATIENCE))
+    groups.command("cluster", "verify")
+
+
+@pytest.mark.parametrize("old_count", [0, 1, 12])
+def test_a_spread_namespace_gets_objects_unless_it_has_ids_like_those_of_calls(processes, previous, old_count):
+    groups = Groups(previous)
+    if not GROUPS_LEVEL <= groups.entry.status().protocol_level < OBJECTS_LEVEL:
+        pytest.skip("the previous version has only one workflow group, or has objects")
+    groups.halve(1, "default")
+    player = ObjectPlayer(groups.entry.channel)
+    ids = [player.send("ada", "add", 1, id=f"old-{number}") for number in range(old_count)]
+    for nodes in groups.members.values():
+        exchange(nodes, 0, processes)
+    wait_for_own_level(groups.nodes)
+    player = ObjectPlayer(groups.entry.channel)
+
+    def is_decided(key):
+        try:
+            return player.read(key) is None
+        except grpc.RpcError as error:
+            return error.code() != grpc.StatusCode.UNAVAILABLE
+
+    wait_for("both shards know the decision", lambda: all(is_decided(f"key-{number}") for number in range(16)))
+    ids += [player.send("ada", "add", 1, id=f"new-{number}") for number in range(8)]
+    if old_count == 0:
+        assert [player.work() for _ in ids] == list(range(1, 9)) and player.read("ada") == 8
+    else:
+        # Calls of one key would not have their tasks at the same time.
+        for task in [player.task() for _ in ids]:
+            assert not any(event.HasField("workflow_execution_signaled_event_attributes") for event in task.history.events)
+            player.complete(task, command("complete_workflow_execution"))
+        assert failure(lambda: player.read("ada")).code() == grpc.StatusCode.FAILED_PRECONDITION
+    for workflow_id in ids:
+        described = player.call("DescribeWorkflowExecution", execution={"workflow_id": workflow_id})
+        assert described.workflow_execution_info.HasField("close_time")
     groups.command("cluster", "verify")
 
 

@@ -82,6 +82,9 @@ final class GroupServer {
             return call.failForUnknownNamespace(
                 routing.namespace.isEmpty ? "number \(routing.namespaceOrdinal &- 1)" : routing.namespace)
         }
+        if routing.plainHash != 0, router.lacksObjects(routing.namespace) {
+            return call.turnAway(.plainHash, GRPCStatus.moved.message)
+        }
         call.answer.hashRange = router.range(of: routing.target) ?? .whole
         if routing.shardNeed == .wholeRange, !call.answer.hashRange.isWhole {
             return call.turnAway(.allShards, GRPCStatus.moved.message)

@@ -28,6 +28,8 @@ final class RoutedCall {
     /// Why the last attempt has failed.
     private var obstacle: String?
     private var isWaitingForMove = false
+    /// Nil unless the call has changed to its plain hash.
+    private var hashOfObject: UInt64?
     private var sent: ClientCall?
 
     init(
@@ -191,6 +193,14 @@ final class RoutedCall {
             // By its id, a poll finds a task whose answer was lost.
             let keepsID = request.method.loadKind == .poll && !callID.isEmpty
             return request.serveSpread(keepsID ? RelayedCall(call, id: callID, copy: copy, isForwarded: false) : call)
+        }
+        // The shard of the plain hash may have heard already that the namespace gets objects.
+        if answer.detour == .otherGroup, let hash = hashOfObject.take() {
+            (routing.hash, routing.plainHash) = (hash, routing.hash)
+        }
+        if answer.detour == .plainHash {
+            hashOfObject = routing.hash
+            (routing.hash, routing.plainHash) = (routing.plainHash, 0)
         }
         isWaitingForMove = answer.detour != .otherNode
         if isWaitingForMove { asksRegistry = answer.detour == .unknownName } else { obstacle = answer.message }

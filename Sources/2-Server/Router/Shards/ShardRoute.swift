@@ -6,6 +6,8 @@ import RaftoralTransport
 /// Which shard of a spread namespace a request is for.
 package enum ShardKey {
     case hash(UInt64)
+    /// The id looks like that of a call of an object. In a namespace without objects it has the plain hash.
+    case call(UInt64, plain: UInt64)
     /// The request names a run, but not its id. The shards are asked in turn until one does not answer `NOT_FOUND`.
     case unknown
 }
@@ -31,7 +33,13 @@ package enum ShardRoute<Request: MethodRequest> {
         switch self {
         case .home: break
         case .one(let key):
-            if case .hash(let hash) = key(request) { routing.hash = hash } else { routing.shardNeed = .nextRange }
+            switch key(request) {
+            case .hash(let hash): routing.hash = hash
+            case .call(let hash, let plain) where router.group.protocolLevel >= Version.applicationsLevel:
+                (routing.hash, routing.plainHash) = (hash, plain)
+            case .call(_, let plain): routing.hash = plain
+            case .unknown: routing.shardNeed = .nextRange
+            }
         case .whenSpread:
             guard router.shards(of: routing.namespace)[0].range.isWhole else { return false }
             routing.shardNeed = .wholeRange

@@ -100,6 +100,7 @@ extension ExecutionCommand {
         case .finishStep(let command): type(of: command).requiredLevel
         case .grantKey(let command): type(of: command).requiredLevel
         case .deleteObject(let command): type(of: command).requiredLevel
+        case .decideObjects(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -197,6 +198,7 @@ extension ExecutionCommand {
         case .finishStep(let command): command.runTarget
         case .grantKey(let command): command.runTarget
         case .deleteObject(let command): command.runTarget
+        case .decideObjects(let command): command.runTarget
         }
     }
     var needsNamespace: Bool {
@@ -294,6 +296,7 @@ extension ExecutionCommand {
         case .finishStep(let command): command.needsNamespace
         case .grantKey(let command): command.needsNamespace
         case .deleteObject(let command): command.needsNamespace
+        case .decideObjects(let command): command.needsNamespace
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -391,6 +394,7 @@ extension ExecutionCommand {
         case .finishStep(let command): command.receivers(from: run)
         case .grantKey(let command): command.receivers(from: run)
         case .deleteObject(let command): command.receivers(from: run)
+        case .decideObjects(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -488,6 +492,7 @@ extension ExecutionCommand {
         case .finishStep(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .grantKey(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .deleteObject(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .decideObjects(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -585,6 +590,7 @@ extension ExecutionCommand {
         case .finishStep(let command): command.expectedTasks
         case .grantKey(let command): command.expectedTasks
         case .deleteObject(let command): command.expectedTasks
+        case .decideObjects(let command): command.expectedTasks
         }
     }
     package var traits: CommandTraits {
@@ -682,6 +688,7 @@ extension ExecutionCommand {
         case .finishStep(let command): command.traits
         case .grantKey(let command): command.traits
         case .deleteObject(let command): command.traits
+        case .decideObjects(let command): command.traits
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -779,6 +786,7 @@ extension ExecutionCommand {
         case .finishStep(let command): try command.apply(in: engine, &change)
         case .grantKey(let command): try command.apply(in: engine, &change)
         case .deleteObject(let command): try command.apply(in: engine, &change)
+        case .decideObjects(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil, followsTimeGap: Bool = false) -> Self {
@@ -1059,5 +1067,8 @@ extension ExecutionCommand {
     }
     @inlinable package static func deleteObject(objectID: String = "", version: String = "") -> Self {
         .deleteObject(.init(objectID: objectID, version: version))
+    }
+    @inlinable package static func decideObjects(isEnabled: Bool = false) -> Self {
+        .decideObjects(.init(isEnabled: isEnabled))
     }
 }

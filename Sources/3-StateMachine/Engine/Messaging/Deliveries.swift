@@ -25,6 +25,12 @@ package struct Deliveries {
             if sender.namespace !== engine.scope { continue }
             passTurns(of: sender, &change)
             guard let message = sender.state.outbox.first else { continue }
+            if engine.objects.awaitsShards(for: sender) {
+                if sender.state.outboxMilliseconds <= change.now {
+                    engine.update(sender, &change) { $0.outbox.postpone($1) }
+                }
+                continue
+            }
             if divertsToOtherShards(message, of: sender, &separated, &change) { continue }
             // An entry begins one run at most, which is known by the entry's index.
             if case .startChild = message.content, engine.cache[change.index] != nil { continue }

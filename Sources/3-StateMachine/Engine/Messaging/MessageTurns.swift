@@ -37,11 +37,16 @@ extension OutboxPart {
         return awaited & ~own != 0
     }
 
+    private var hasObjects: Bool { run.namespace?.hasObjects == true }
+
     /// It is 0 for a message that is not for a workflow.
     private func turn(for message: OutgoingMessage) -> UInt64 {
         guard case .workflow(let id)? = message.content.flatMap(receiver(of:)) else { return 0 }
         // A run that is read for the store has no namespace.
-        return MessageTurns.turn(of: StableHash.workflow(id, in: run.state.turns?.namespace ?? run.namespaceName))
+        return MessageTurns.turn(
+            of: StableHash.workflow(
+                id, in: run.state.turns?.namespace ?? run.namespaceName,
+                hasObjects: run.state.turns?.hasObjects ?? hasObjects))
     }
 
     private func unusedTurns(among turns: UInt64) -> UInt64 {
@@ -57,7 +62,8 @@ extension OutboxPart {
         guard run.state.hasUndeliveredMessages, change.rules.ordersMessagesOfRuns else { return }
         let open = ~unusedTurns(among: .max) | (run.state.turns?.awaited ?? 0)
         if open != 0 {
-            next.turns = MessageTurns(awaited: open, previousRun: run.id.index, namespace: run.namespaceName)
+            next.turns = MessageTurns(
+                awaited: open, previousRun: run.id.index, namespace: run.namespaceName, hasObjects: hasObjects)
         }
     }
 
@@ -81,7 +87,7 @@ extension OutboxPart {
     package func take(turns: UInt64 = .max) { changeTurns { $0.awaited &= ~turns } }
 
     fileprivate func changeTurns(_ change: (inout MessageTurns) -> Void) {
-        var turns = run.state.turns ?? MessageTurns(namespace: run.namespaceName)
+        var turns = run.state.turns ?? MessageTurns(namespace: run.namespaceName, hasObjects: hasObjects)
         change(&turns)
         run.state.turns = turns.awaited | turns.owed == 0 ? nil : turns
     }

@@ -10,6 +10,8 @@ extension ExecutionCommand.RegisterNamespace: RulesLevelCommand, GroupCommand {
             throw .precondition(
                 "group \(closed) is being removed: name another, and finish 'raftoral group remove \(closed)'")
         }
+        var record = record
+        record.objectSupport = engine.rules.hasObjects ? .enabled : .undecided
         try engine.namespaces.register(record, in: groupID == 0 ? shardGroupIDs : [groupID], above: highestKnown)
         return .done
     }

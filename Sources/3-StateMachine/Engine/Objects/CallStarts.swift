@@ -6,7 +6,7 @@ import RaftoralTemporalMessages
 // How the start of a call differs from that of another workflow.
 extension ObjectKeys {
     func isCall(_ request: Temporal.StartWorkflowExecutionRequest) -> Bool {
-        ObjectID.isCall(request.workflowID, type: request.workflowType.name) && engine.rules.hasObjects
+        ObjectID.isCall(request.workflowID, type: request.workflowType.name) && engine.scope.hasObjects
             && request.taskQueue.name != Execution.functionQueue
     }
 
@@ -15,6 +15,7 @@ extension ObjectKeys {
         throws(ExecutionRejection)
         -> ExecutionResult?
     {
+        try engine.scope.requireDecision(on: start.request.workflowID, change.rules)
         guard isCall(start.request), let objectID = try start.request.calledObject() else {
             if let last, last.call.isOne { throw last.alreadyStarted }
             return nil
@@ -53,9 +54,10 @@ extension ObjectKeys {
         }
     }
 
-    /// Whether the start of the child has to wait for room.
+    /// Whether the start of the child has to wait.
     func delays(_ child: Temporal.StartChildWorkflowExecutionCommandAttributes) -> Bool {
         engine.scope.keyLines.isOverfull && isCall(child.request)
+            || engine.scope.awaitsDecision(on: child.workflowID, engine.rules)
     }
 }
 

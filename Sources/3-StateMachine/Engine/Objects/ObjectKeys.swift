@@ -19,8 +19,7 @@ package struct ObjectKeys {
             return [.state(of: objectID, in: scope.number)]
         }
         guard let objectID = run.call.objectID else { return [] }
-        let next = run.namespace?.keyLines[objectID].first { $0.run != run.id.index }
-        return [.state(of: objectID, in: run.state.namespace), .index(run.id.index), .index(next?.run ?? 0)]
+        return [.state(of: objectID, in: run.state.namespace), .index(run.id.index), .index(run.call.nextInLine ?? 0)]
     }
 
     /// Lets the entry use the companions of its target.
@@ -72,6 +71,13 @@ package struct ObjectKeys {
     package func restore(_ place: KeyLines.Place, of objectID: String, in namespace: Namespace) {
         namespace.keyLines.replace(nil, by: place, of: objectID)
         engine.namespaces.withFreeKeys.insert(namespace.number)
+    }
+}
+
+extension CallPart {
+    /// The first call of the key besides this one.
+    package var nextInLine: LogIndex? {
+        objectID.flatMap { run.namespace?.keyLines[$0].first { $0.run != run.id.index }?.run }
     }
 }
 

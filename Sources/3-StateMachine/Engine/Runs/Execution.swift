@@ -55,7 +55,8 @@ public final class Execution {
     var swiftMemory = SwiftPart.Memory()
     /// The `Rebuild.flaw` of the reset that has made the run.
     var resetMemory: String?
-    package lazy var workflowHash = StableHash.workflow(state.request.workflowID, in: namespaceName)
+    package lazy var workflowHash = StableHash.workflow(
+        state.request.workflowID, in: namespaceName, hasObjects: namespace?.hasObjects ?? call.isOne)
 
     init(id: RunID, state: consuming ExecutionState) {
         self.id = id

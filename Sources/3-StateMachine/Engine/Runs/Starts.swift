@@ -150,6 +150,7 @@ package struct RunStarts {
         _ asked: ExecutionCommand.Start, after last: Execution?, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         if let last, last.call.isOne { throw last.alreadyStarted }
+        try engine.scope.requireDecision(on: asked.request.workflowID, change.rules)
         var start = asked
         // A change copies the command and its request.
         if start.request.searchAttributes != nil {

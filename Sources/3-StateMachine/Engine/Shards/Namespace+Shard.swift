@@ -10,7 +10,7 @@ extension Namespace {
     /// The store still has runs that a split has given to another group.
     package var hasStrays: Bool { record.hasStrays }
 
-    package func hash(of id: String) -> UInt64 { StableHash.workflow(id, in: name) }
+    package func hash(of id: String) -> UInt64 { record.hash(of: id) }
 
     /// Whether the hash is in the range, also while the namespace is frozen.
     @inline(__always)

@@ -14,7 +14,9 @@ extension ExecutionCommand.DropStrays: RunlessCommand {
         let namespace = engine.scope
         guard namespace.hasStrays, namespace.number == number, namespace.range == hashRange else { throw .outdated }
         for index in countedRuns { engine.strays.subtract(index) }
-        engine.droppedRows.runs += (countedRuns + otherRuns).map { ($0, namespace.name, namespace.range) }
+        engine.droppedRows.runs += (countedRuns + otherRuns).map {
+            ($0, namespace.name, namespace.range, namespace.hasObjects)
+        }
         engine.changedIndex = change.index
         if isLast {
             namespace.record.hasStrays = false
@@ -30,7 +32,7 @@ extension ExecutionCommand.DropStrays: RunlessCommand {
 /// What the next batch of the state store has to delete after a halving.
 package struct DroppedRows: Sendable {
     /// Each comes with the name and the range by which the store checks that it is a stray.
-    package var runs: [(index: LogIndex, namespace: String, owned: HashRange)] = []
+    package var runs: [(index: LogIndex, namespace: String, owned: HashRange, hasObjects: Bool)] = []
     /// The namespaces whose recent ends the other side continues to count.
     package var recentEnds: [Namespace.Number] = []
 }

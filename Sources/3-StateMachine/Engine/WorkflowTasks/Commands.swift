@@ -114,7 +114,7 @@ extension Temporal.StartWorkflowExecutionRequest {
 }
 
 extension Temporal.Command {
-    var isClosing: Bool {
+    package var isClosing: Bool {
         switch attributes {
         case .completeWorkflowExecutionCommandAttributes, .failWorkflowExecutionCommandAttributes,
             .cancelWorkflowExecutionCommandAttributes, .continueAsNewWorkflowExecutionCommandAttributes:

@@ -83,7 +83,8 @@ struct BatchCalls {
         let request = start.request
         guard request.executions.isEmpty else {
             var start = start
-            start.totalCount = Int64(request.narrowed(to: start.part, in: name).executions.count)
+            start.totalCount = Int64(
+                request.narrowed(to: start.part, in: name, of: workflows.engine.namespaces).executions.count)
             return completion(start)
         }
         let lists = VisibilityCalls(workflows: workflows, kind: request.runKind)

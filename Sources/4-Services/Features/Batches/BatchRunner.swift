@@ -225,7 +225,9 @@ private final class BatchRunner {
         let lists = VisibilityCalls(workflows: workflows, kind: job.request.runKind)
         guard let filter = lists.filter(job.request.visibilityQuery, call) else { return }
         var own = job
-        if next == nil { own.request = job.request.narrowed(to: job.part, in: namespace) }
+        if next == nil {
+            own.request = job.request.narrowed(to: job.part, in: namespace, of: workflows.engine.namespaces)
+        }
         let (from, rules, count) = (next ?? own, workflows.engine.rules, min(count, window))
         let isPatient = waitedMilliseconds(at: from.doneCount) < BatchPlanner.firstTaskMilliseconds
         let now = isPatient ? workflows.group.milliseconds : nil

@@ -44,7 +44,7 @@ struct ColdPage: Sendable {
             guard byteCount < Self.coldPageByteCountMax else { return }
             do {
                 // The owner of a stray exports it, unless it is deleted there.
-                if record.hashRange.contains(StableHash.workflow(row.id, in: record.name)),
+                if record.hashRange.contains(record.hash(of: row.id)),
                     let stored = try RunReader(database, group: .firstWorkflows).run(row.index), !stored.state.isDeleted
                 {
                     let run = try Execution(

@@ -28,7 +28,8 @@ struct QuotaCalls {
                 historyEvents: limits.eventCount, historyBytes: limits.historyByteCount,
                 payloadBytes: limits.payloadByteCount, takesStreams: workflows.engine.rules.hasStreams,
                 pausesSteps: workflows.engine.rules.pausesSteps, finishesSteps: workflows.engine.rules.finishesSteps,
-                hasObjects: workflows.engine.rules.hasObjects))
+                hasObjects: workflows.engine.rules.hasObjects
+                    && workflows.engine.namespaces[request.namespaceName]?.hasObjects == true))
     }
 
     func getUsage(_ call: any ServiceCall, _ request: GetNamespaceUsageRequest) {

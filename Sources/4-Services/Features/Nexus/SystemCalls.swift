@@ -19,7 +19,9 @@ struct SystemCalls {
             do throws(GRPCStatus) {
                 let timeout = Nanoseconds.milliseconds(UInt64(clamping: task.timeoutMilliseconds))
                 let request = try Self.request(in: start, namespace, router)
-                let target = GroupTarget.shard(namespace, hash: StableHash.workflow(request.workflowID, in: namespace))
+                let hasObjects = !router.lacksObjects(namespace)
+                let target = GroupTarget.shard(
+                    namespace, hash: StableHash.workflow(request.workflowID, in: namespace, hasObjects: hasObjects))
                 CallerSDK.find(of: start, in: namespace, router, timeout: timeout) { [weak router] found in
                     guard let router, case .success(let sdk) = found else { return attempt.finish(.upstreamTimeout) }
                     router.callGroup(target, request, timeout: timeout) {

@@ -28,7 +28,7 @@ final class Family {
 
     func owns(_ workflowID: String) -> Bool {
         search.scope.range.isWhole
-            || search.scope.range.contains(StableHash.workflow(workflowID, in: search.scope.name))
+            || search.scope.range.contains(search.scope.owned.hash(of: workflowID))
     }
 
     /// Without its events. An empty id stands for the newest run.

@@ -143,7 +143,7 @@ struct RepairSession {
         _ request: Request, about workflowID: String, completion: @escaping (Request.Answer) -> Void
     ) {
         guard !call.isCancelled else { return }
-        let target = GroupTarget.shard(namespace, hash: StableHash.workflow(workflowID, in: namespace))
+        let target = GroupTarget.shard(namespace, hash: workflows.engine.namespaces.hash(of: workflowID, in: namespace))
         call.onCancel = workflows.router?.callGroup(target, request, timeout: timeout) { result in
             if let answer = accept(result, about: "workflow '\(workflowID)'") { completion(answer) }
         }

@@ -75,6 +75,13 @@ package struct Shards: FeatureCalls {
 extension ShardKey {
     /// A request without the id is invalid, or names its run in another way.
     init(id: String?, in namespace: String) {
-        if let id, !id.isEmpty { self = .hash(StableHash.workflow(id, in: namespace)) } else { self = .unknown }
+        guard let id, !id.isEmpty else {
+            self = .unknown
+            return
+        }
+        let plain = StableHash.workflow(id, in: namespace, hasObjects: false)
+        self =
+            ObjectID.text(ofCall: id).map { .call(StableHash.workflow($0, in: namespace), plain: plain) }
+            ?? .hash(plain)
     }
 }

@@ -27,7 +27,7 @@ extension StartWorkflowRequest: SpreadRequest {
     func spread(_ call: any ServiceCall, _ router: Router, _ workflows: Workflows) {
         var named = self
         named.workflowID = workflows.workflowID(of: self)
-        let hash = StableHash.workflow(named.workflowID, in: namespaceName)
+        let hash = workflows.engine.namespaces.hash(of: named.workflowID, in: namespaceName)
         router.pass(call, named, to: .shard(namespaceName, hash: hash), byteCount: input?.data.count ?? 0)
     }
 }
@@ -97,8 +97,9 @@ extension ExportRunsRequest: SpreadRequest {
 extension ResendCallbacksRequest: SpreadRequest {
     static var changesAllShards: Bool { true }
 
-    func spread(_ call: any ServiceCall, _ router: Router, _: Workflows) {
-        if case .hash(let hash) = ShardKey(id: workflowID, in: namespaceName) {
+    func spread(_ call: any ServiceCall, _ router: Router, _ workflows: Workflows) {
+        if !workflowID.isEmpty {
+            let hash = workflows.engine.namespaces.hash(of: workflowID, in: namespaceName)
             return router.pass(call, self, to: .shard(namespaceName, hash: hash))
         }
         if run.isEmpty {

@@ -111,7 +111,7 @@ struct RunSalvage {
 
     /// A child is lost unless it runs, or has messages to deliver. A parent that has already got the end ignores a second one.
     private func reportLostChildren(of run: Execution, in namespace: NamespaceRecord) throws(StorageError) -> Bool {
-        func isHere(_ id: String) -> Bool { namespace.hashRange.contains(StableHash.workflow(id, in: namespace.name)) }
+        func isHere(_ id: String) -> Bool { namespace.hashRange.contains(namespace.hash(of: id)) }
         // The children of a held run may not have arrived, or may have ended on the source.
         if run.isHeld || !isHere(run.request.workflowID) { return false }
         var hasChanged = false

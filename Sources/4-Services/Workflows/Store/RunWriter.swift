@@ -258,11 +258,11 @@ package struct RunWriter {
             // The new group of a split begins with a stored state, so the table has exactly the ends from before it.
             try database.execute("DELETE FROM recent_ends WHERE namespace = ?", .int(number))
         }
-        for (index, name, owned) in dropped.runs {
+        for (index, name, owned, hasObjects) in dropped.runs {
             let id = try database.first("SELECT workflow_id FROM run_states WHERE run = ?", [.index(index)]) {
                 $0.text(0)
             }
-            guard let id, !owned.contains(StableHash.workflow(id, in: name)) else { continue }
+            guard let id, !owned.contains(StableHash.workflow(id, in: name, hasObjects: hasObjects)) else { continue }
             if case .success(let run)? = try RunReader(database, group: .firstWorkflows).runWithoutEvents(index),
                 run.isRunning || run.state.hasWorkAfterEnd
             {

@@ -154,6 +154,9 @@ extension TaskDispatcher {
             addOffer(forTaskOf: run, to: &offers)
         case .nextWorkflowTask(let run): addOffer(forTaskOf: engine.run(run), to: &offers)
         case .activities(let run, let commands):
+            if commands.last?.isClosing == true, let next = engine.run(run)?.call.nextInLine {
+                addOffer(forTaskOf: engine.run(next), to: &offers)
+            }
             var count = 0
             for place in commands.indices where count < Self.offerCountMax {
                 guard let queue = commands[place].neededQueue else { continue }

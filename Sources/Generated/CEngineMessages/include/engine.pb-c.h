@@ -123,6 +123,7 @@ typedef struct Raftoral__Engine__FinishStep Raftoral__Engine__FinishStep;
 typedef struct Raftoral__Engine__DecidedStep Raftoral__Engine__DecidedStep;
 typedef struct Raftoral__Engine__GrantKey Raftoral__Engine__GrantKey;
 typedef struct Raftoral__Engine__DeleteObject Raftoral__Engine__DeleteObject;
+typedef struct Raftoral__Engine__DecideObjects Raftoral__Engine__DecideObjects;
 typedef struct Raftoral__Engine__ObjectCall Raftoral__Engine__ObjectCall;
 typedef struct Raftoral__Engine__StoredObject Raftoral__Engine__StoredObject;
 typedef struct Raftoral__Engine__Heartbeat Raftoral__Engine__Heartbeat;
@@ -202,6 +203,15 @@ typedef enum _Raftoral__Engine__StubTask {
   RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_DELETION = 2
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__STUB_TASK)
 } Raftoral__Engine__StubTask;
+typedef enum _Raftoral__Engine__ObjectSupport {
+  RAFTORAL__ENGINE__OBJECT_SUPPORT__OBJECT_SUPPORT_UNDECIDED = 0,
+  RAFTORAL__ENGINE__OBJECT_SUPPORT__OBJECT_SUPPORT_ENABLED = 1,
+  /*
+   * it had ids with the prefix of objects, which keep their meaning
+   */
+  RAFTORAL__ENGINE__OBJECT_SUPPORT__OBJECT_SUPPORT_DISABLED = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__OBJECT_SUPPORT)
+} Raftoral__Engine__ObjectSupport;
 typedef enum _Raftoral__Engine__CallPhase {
   /*
    * it has not joined the line of its key
@@ -364,7 +374,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANNOUNCE_CODE = 540,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_FINISH_STEP = 580,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_GRANT_KEY = 600,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_OBJECT = 601
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_OBJECT = 601,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DECIDE_OBJECTS = 609
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -653,6 +664,7 @@ struct  Raftoral__Engine__ExecutionCommand
     Raftoral__Engine__FinishStep *finish_step;
     Raftoral__Engine__GrantKey *grant_key;
     Raftoral__Engine__DeleteObject *delete_object;
+    Raftoral__Engine__DecideObjects *decide_objects;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -1249,6 +1261,10 @@ struct  Raftoral__Engine__NamespaceRecord
    * the store still has runs outside the range
    */
   protobuf_c_boolean has_strays;
+  /*
+   * from protocol level 10 on
+   */
+  Raftoral__Engine__ObjectSupport object_support;
   Raftoral__Engine__NamespaceRecord__ColdBoxCase cold_box_case;
   union {
     Raftoral__Engine__ColdStorage *cold_storage;
@@ -1256,7 +1272,7 @@ struct  Raftoral__Engine__NamespaceRecord
 };
 #define RAFTORAL__ENGINE__NAMESPACE_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__namespace_record__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_NOTHING, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL, 0, 0, 0, 0, 0, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_NOTHING, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL, 0, 0, 0, 0, 0, RAFTORAL__ENGINE__OBJECT_SUPPORT__OBJECT_SUPPORT_UNDECIDED, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
 
 
 /*
@@ -2771,6 +2787,19 @@ struct  Raftoral__Engine__DeleteObject
     , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
+/*
+ * Whether a namespace from below protocol level 10 gets objects.
+ */
+struct  Raftoral__Engine__DecideObjects
+{
+  ProtobufCMessage base;
+  protobuf_c_boolean is_enabled;
+};
+#define RAFTORAL__ENGINE__DECIDE_OBJECTS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__decide_objects__descriptor) \
+    , 0 }
+
+
 struct  Raftoral__Engine__ObjectCall
 {
   ProtobufCMessage base;
@@ -3590,10 +3619,14 @@ struct  Raftoral__Engine__MessageTurns
    * its name, which is a part of each hash
    */
   char *namespace_;
+  /*
+   * likewise
+   */
+  protobuf_c_boolean has_objects;
 };
 #define RAFTORAL__ENGINE__MESSAGE_TURNS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__message_turns__descriptor) \
-    , 0, 0, 0, 0, (char *)protobuf_c_empty_string }
+    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -5917,6 +5950,25 @@ Raftoral__Engine__DeleteObject *
 void   raftoral__engine__delete_object__free_unpacked
                      (Raftoral__Engine__DeleteObject *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__DecideObjects methods */
+void   raftoral__engine__decide_objects__init
+                     (Raftoral__Engine__DecideObjects         *message);
+size_t raftoral__engine__decide_objects__get_packed_size
+                     (const Raftoral__Engine__DecideObjects   *message);
+size_t raftoral__engine__decide_objects__pack
+                     (const Raftoral__Engine__DecideObjects   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__decide_objects__pack_to_buffer
+                     (const Raftoral__Engine__DecideObjects   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__DecideObjects *
+       raftoral__engine__decide_objects__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__decide_objects__free_unpacked
+                     (Raftoral__Engine__DecideObjects *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ObjectCall methods */
 void   raftoral__engine__object_call__init
                      (Raftoral__Engine__ObjectCall         *message);
@@ -6980,6 +7032,9 @@ typedef void (*Raftoral__Engine__GrantKey_Closure)
 typedef void (*Raftoral__Engine__DeleteObject_Closure)
                  (const Raftoral__Engine__DeleteObject *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__DecideObjects_Closure)
+                 (const Raftoral__Engine__DecideObjects *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__ObjectCall_Closure)
                  (const Raftoral__Engine__ObjectCall *message,
                   void *closure_data);
@@ -7116,6 +7171,7 @@ extern const ProtobufCEnumDescriptor    raftoral__engine__split_phase__descripto
 extern const ProtobufCEnumDescriptor    raftoral__engine__queue_kind__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__loan_step__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__stub_task__descriptor;
+extern const ProtobufCEnumDescriptor    raftoral__engine__object_support__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__call_phase__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__activity_outcome__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__message_outcome__descriptor;
@@ -7214,6 +7270,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__finish_step__descripto
 extern const ProtobufCMessageDescriptor raftoral__engine__decided_step__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__grant_key__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__delete_object__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__decide_objects__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__object_call__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__stored_object__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__heartbeat__descriptor;

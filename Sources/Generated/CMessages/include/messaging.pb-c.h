@@ -25,6 +25,8 @@ typedef struct Raftoral__FindLastRunsResponse Raftoral__FindLastRunsResponse;
 typedef struct Raftoral__FindLastRunsResponse__LastRunsEntry Raftoral__FindLastRunsResponse__LastRunsEntry;
 typedef struct Raftoral__FindPartnersRequest Raftoral__FindPartnersRequest;
 typedef struct Raftoral__FindPartnersResponse Raftoral__FindPartnersResponse;
+typedef struct Raftoral__FindObjectIDsRequest Raftoral__FindObjectIDsRequest;
+typedef struct Raftoral__FindObjectIDsResponse Raftoral__FindObjectIDsResponse;
 
 
 /* --- enums --- */
@@ -196,6 +198,29 @@ struct  Raftoral__FindPartnersResponse
     , 0,NULL }
 
 
+struct  Raftoral__FindObjectIDsRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+};
+#define RAFTORAL__FIND_OBJECT_IDS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__find_object_ids_request__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__FindObjectIDsResponse
+{
+  ProtobufCMessage base;
+  /*
+   * with the prefix of objects in their ids
+   */
+  protobuf_c_boolean has_ordinary_runs;
+};
+#define RAFTORAL__FIND_OBJECT_IDS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__find_object_ids_response__descriptor) \
+    , 0 }
+
+
 /* Raftoral__DeliverMessagesRequest methods */
 void   raftoral__deliver_messages_request__init
                      (Raftoral__DeliverMessagesRequest         *message);
@@ -354,6 +379,44 @@ Raftoral__FindPartnersResponse *
 void   raftoral__find_partners_response__free_unpacked
                      (Raftoral__FindPartnersResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__FindObjectIDsRequest methods */
+void   raftoral__find_object_ids_request__init
+                     (Raftoral__FindObjectIDsRequest         *message);
+size_t raftoral__find_object_ids_request__get_packed_size
+                     (const Raftoral__FindObjectIDsRequest   *message);
+size_t raftoral__find_object_ids_request__pack
+                     (const Raftoral__FindObjectIDsRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__find_object_ids_request__pack_to_buffer
+                     (const Raftoral__FindObjectIDsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__FindObjectIDsRequest *
+       raftoral__find_object_ids_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__find_object_ids_request__free_unpacked
+                     (Raftoral__FindObjectIDsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__FindObjectIDsResponse methods */
+void   raftoral__find_object_ids_response__init
+                     (Raftoral__FindObjectIDsResponse         *message);
+size_t raftoral__find_object_ids_response__get_packed_size
+                     (const Raftoral__FindObjectIDsResponse   *message);
+size_t raftoral__find_object_ids_response__pack
+                     (const Raftoral__FindObjectIDsResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__find_object_ids_response__pack_to_buffer
+                     (const Raftoral__FindObjectIDsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__FindObjectIDsResponse *
+       raftoral__find_object_ids_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__find_object_ids_response__free_unpacked
+                     (Raftoral__FindObjectIDsResponse *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__DeliverMessagesRequest_Closure)
@@ -386,6 +449,12 @@ typedef void (*Raftoral__FindPartnersRequest_Closure)
 typedef void (*Raftoral__FindPartnersResponse_Closure)
                  (const Raftoral__FindPartnersResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__FindObjectIDsRequest_Closure)
+                 (const Raftoral__FindObjectIDsRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__FindObjectIDsResponse_Closure)
+                 (const Raftoral__FindObjectIDsResponse *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -409,6 +478,10 @@ struct Raftoral__MessageService_Service
                         const Raftoral__FindPartnersRequest *input,
                         Raftoral__FindPartnersResponse_Closure closure,
                         void *closure_data);
+  void (*find_object_ids)(Raftoral__MessageService_Service *service,
+                          const Raftoral__FindObjectIDsRequest *input,
+                          Raftoral__FindObjectIDsResponse_Closure closure,
+                          void *closure_data);
 };
 typedef void (*Raftoral__MessageService_ServiceDestroy)(Raftoral__MessageService_Service *);
 void raftoral__message_service__init (Raftoral__MessageService_Service *service,
@@ -420,7 +493,8 @@ void raftoral__message_service__init (Raftoral__MessageService_Service *service,
       function_prefix__ ## deliver_messages,\
       function_prefix__ ## confirm_answers,\
       function_prefix__ ## find_last_runs,\
-      function_prefix__ ## find_partners  }
+      function_prefix__ ## find_partners,\
+      function_prefix__ ## find_object_ids  }
 void raftoral__message_service__deliver_messages(ProtobufCService *service,
                                                  const Raftoral__DeliverMessagesRequest *input,
                                                  Raftoral__DeliverMessagesResponse_Closure closure,
@@ -437,6 +511,10 @@ void raftoral__message_service__find_partners(ProtobufCService *service,
                                               const Raftoral__FindPartnersRequest *input,
                                               Raftoral__FindPartnersResponse_Closure closure,
                                               void *closure_data);
+void raftoral__message_service__find_object_ids(ProtobufCService *service,
+                                                const Raftoral__FindObjectIDsRequest *input,
+                                                Raftoral__FindObjectIDsResponse_Closure closure,
+                                                void *closure_data);
 
 /* --- descriptors --- */
 
@@ -450,6 +528,8 @@ extern const ProtobufCMessageDescriptor raftoral__find_last_runs_response__descr
 extern const ProtobufCMessageDescriptor raftoral__find_last_runs_response__last_runs_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__find_partners_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__find_partners_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__find_object_ids_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__find_object_ids_response__descriptor;
 extern const ProtobufCServiceDescriptor raftoral__message_service__descriptor;
 
 PROTOBUF_C__END_DECLS

@@ -228,7 +228,11 @@ typedef enum _Raftoral__Detour {
   /*
    * the namespace is spread, and the call needs the whole range
    */
-  RAFTORAL__DETOUR__ALL_SHARDS = 4
+  RAFTORAL__DETOUR__ALL_SHARDS = 4,
+  /*
+   * the namespace has no objects, so `plain_hash` names the shard
+   */
+  RAFTORAL__DETOUR__PLAIN_HASH = 5
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__DETOUR)
 } Raftoral__Detour;
 typedef enum _Raftoral__HandshakeVerdict {
@@ -694,10 +698,14 @@ struct  Raftoral__CallRouting
   uint64_t hash;
   Raftoral__ShardNeed shard_need;
   Raftoral__Relay *relay;
+  /*
+   * not 0: the id looks like that of a call, and has this hash in a namespace without objects
+   */
+  uint64_t plain_hash;
 };
 #define RAFTORAL__CALL_ROUTING__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__call_routing__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, {0,NULL}, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__SHARD_NEED__ANY_RANGE, NULL }
+    , 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, {0,NULL}, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__SHARD_NEED__ANY_RANGE, NULL, 0 }
 
 
 /*

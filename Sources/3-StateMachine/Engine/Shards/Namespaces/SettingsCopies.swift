@@ -45,6 +45,7 @@ extension Namespace {
             data: record.data, retentionMilliseconds: record.retentionMilliseconds)
         (shared.searchAttributes, shared.limits) = (record.searchAttributes, record.limits)
         shared.quotaEdition = record.quotaEdition
+        shared.objectSupport = record.objectSupport
         shared.coldBox = record.coldStorage.map {
             .coldStorage(.init(isOn: $0.isOn, location: $0.location, folder: $0.folder, marker: $0.marker))
         }
@@ -157,6 +158,8 @@ extension ExecutionCommand.CopySettings: RunlessCommand {
         (own.searchAttributes, own.limits) = (home.searchAttributes, home.limits)
         own.quotaEdition = home.quotaEdition
         if home.isDeprecated { own.isDeprecated = true }
+        // A lost group that begins anew has the first state of a new cluster.
+        if home.objectSupport == .disabled { own.objectSupport = .disabled }
         var cold = home.coldStorage
         cold?.generation = own.coldStorage?.generation ?? 0
         cold?.lastRun = own.coldStorage?.lastRun ?? 0
@@ -169,6 +172,7 @@ extension ExecutionCommand.CopySettings: RunlessCommand {
         }
         engine.namespaces.replaceRecord(of: shard, by: own)
         engine.namespaces.didSetLimits(of: shard)
+        engine.namespaces.decide(home.objectSupport, for: shard)
     }
 
     private func copy(queues: [QueueSettings], in engine: ExecutionMachine, _ change: inout Change) {

@@ -204,10 +204,10 @@ extension BatchJob {
 
 extension Temporal.StartBatchOperationRequest {
     /// Leaves the workflows of other shards out of its list.
-    func narrowed(to part: BatchPart?, in namespace: String) -> Self {
+    func narrowed(to part: BatchPart?, in namespace: String, of namespaces: Namespaces) -> Self {
         guard let range = part?.hashRange else { return self }
         var own = self
-        own.executions.removeAll { !range.contains(StableHash.workflow($0.workflowID, in: namespace)) }
+        own.executions.removeAll { !range.contains(namespaces.hash(of: $0.workflowID, in: namespace)) }
         return own
     }
 }

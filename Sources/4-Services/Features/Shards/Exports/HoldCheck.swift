@@ -44,7 +44,7 @@ struct HoldCheck {
         var rest = self
         guard let question = rest.questions.popLast() else { return proceed() }
         let name = question.shardNamespace
-        let hash = StableHash.workflow(question.workflowID, in: name)
+        let hash = workflows.engine.namespaces.hash(of: question.workflowID, in: name)
         workflows.router?.callGroup(.shard(name, hash: hash), question, timeout: workflows.patience(of: call)) {
             guard let answer = call.accept(ofPeer: $0), !call.isCancelled else { return }
             guard answer.obstacle.isEmpty else { return call.fail(.failedPrecondition, answer.obstacle) }

@@ -20,7 +20,7 @@ extension TransferredRun: NamedRun {}
 extension HeldRun: NamedRun {}
 
 extension UploadRunRequest: KeyedRequest {
-    var shardKey: ShardKey { .hash(StableHash.workflow(workflowID, in: namespaceName)) }
+    var shardKey: ShardKey { workflowID.isEmpty ? .hash(0) : ShardKey(id: workflowID, in: namespaceName) }
 }
 
 extension Router {

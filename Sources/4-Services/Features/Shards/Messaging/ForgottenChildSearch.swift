@@ -56,7 +56,7 @@ final class ForgottenChildSearch: GroupService {
         guard let name = workflows.engine.namespaces[held: child.namespace]?.name, let router = workflows.router
         else { return completion(true) }
         let parent = Partner(workflowID: child.parent.execution.workflowID, firstRunID: child.parent.execution.runID)
-        let shard = GroupTarget.shard(name, hash: StableHash.workflow(parent.workflowID, in: name))
+        let shard = GroupTarget.shard(name, hash: workflows.engine.namespaces.hash(of: parent.workflowID, in: name))
         router.callGroup(
             shard, FindPartnersRequest(namespace: name, partners: [parent.encoded()]), timeout: .seconds(30)
         ) {

@@ -56,7 +56,7 @@ final class WaitReconciler: GroupService {
             let names = commands[index].partners.map { _ in own.name } + handlers.map(\.namespace)
             commands[index].partners += handlers.map(\.partner)
             for (place, name) in names.enumerated() {
-                let hash = StableHash.workflow(commands[index].partners[place].workflowID, in: name)
+                let hash = workflows.engine.namespaces.hash(of: commands[index].partners[place].workflowID, in: name)
                 let shard = Shard(
                     namespace: UTF8Key(name), firstHash: router.firstHashes(of: name).last { $0 <= hash } ?? 0)
                 if places[shard] == nil { shards.append(shard) }

@@ -275,6 +275,7 @@ extension WaitReason {
         case .paused: "for paused activities"
         case .workflowPaused: "for the end of their pause"
         case .child: "for children"
+        case .key: "for keys of objects"
         case .operation: "for Nexus operations"
         case .timer: "for timers"
         case .delayedStart: "for their start time"

@@ -13,12 +13,13 @@ package struct Wait: Sendable {
         case held = 180
         case otherShard = 400, lost
         case stepPaused = 500, stepInDoubt, stepOverdue
+        case key = 600
 
         /// Whether runs that wait for this are stuck, or become so with time.
         package var mayBeStuck: Bool {
             rawValue <= Self.activityFails.rawValue || self == .queuedOperation || self == .operationFails
                 || self == .messageLimit || self == .held || self == .otherShard || self == .lost
-                || self == .stepPaused || self == .stepInDoubt || self == .stepOverdue
+                || self == .stepPaused || self == .stepInDoubt || self == .stepOverdue || self == .key
         }
 
         /// Whether a worker may be busy with an attempt of such a run.
@@ -104,6 +105,9 @@ extension Execution {
             return Wait(
                 kind: .admission, queue: queue, cause: Wait.runningLimit, sinceMilliseconds: wanted.waitingMilliseconds,
                 name: slot.awaitedLimit ?? "")
+        }
+        if call.waitsForKey, let place = call.place {
+            return Wait(kind: .key, queue: queue, sinceMilliseconds: max(place.milliseconds, state.startedMilliseconds))
         }
         let operation = operations.open.isEmpty ? nil : operations.wait
         if let operation, operation.kind.mayBeStuck, workflowTask.phase == .idle,

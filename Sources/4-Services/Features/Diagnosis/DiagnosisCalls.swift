@@ -83,6 +83,13 @@ struct DiagnosisCalls {
                 call.respond(GetBlockedRunsResponse(busyQueues: $0))
             }
         }
+        if request.asksForKeyWaits {
+            return survey([namespace.number], for: call) { [number = namespace.number] survey throws(StorageError) in
+                try survey.keyWaits(for: request, in: number)
+            } completion: {
+                call.respond(GetBlockedRunsResponse(keyWaits: $0))
+            }
+        }
         let limits = namespace.record.queues.filter { $0.kind == .admission }.map { $0.encoded() }
         guard !limits.isEmpty else { return call.respond(GetBlockedRunsResponse()) }
         survey([namespace.number], for: call) { survey throws(StorageError) in

@@ -184,6 +184,7 @@ struct Explanation {
         case .workflowPaused:
             let reason = wait?.message.split(whereSeparator: \.isNewline).first.map { Self.short(String($0)) }
             return "the end of its pause" + (reason.map { ": \"\($0)\"" } ?? "")
+        case .key: return "its key"
         case .child: return "child \(name)"
         case .timer: return name.isEmpty ? "a timer" : "timer \"\(name)\""
         case .delayedStart: return "its start time"

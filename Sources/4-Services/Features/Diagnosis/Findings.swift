@@ -11,6 +11,7 @@ struct Finding: Sendable {
     static let kinds: [(reason: WaitReason, one: String, many: String)] = [
         (.import, "import is unfinished", "imports are unfinished"),
         (.deadlock, "workflow is in a deadlock", "workflows are in a deadlock"),
+        (.keyBlocked, "key is blocked", "keys are blocked"),
         (.quota, "namespace has reached a quota", "namespaces have reached a quota"),
         (.scheduleStopped, "schedule is not starting workflows", "schedules are not starting workflows"),
         (.callbackLost, "callback was given up", "callbacks were given up"),

@@ -48,7 +48,12 @@ extension WaitSurvey {
         }
         overview.stuckProblemCount = UInt32(problems.count)
         try addCallbackProblems(to: &overview, names)
-        let findings = try findings(names, types, schedules) + ofNamespaces
+        var findings = try findings(names, types, schedules) + ofNamespaces
+        for (namespace, name) in names.ordered(by: { $0.key < $1.key }) {
+            let ofKeys = try keyFindings(in: namespace, name: name)
+            findings += ofKeys.findings
+            if ofKeys.mayCrossShards { overview.namespacesWithKeyWaits.append(name) }
+        }
         try add(findings, to: &overview)
         overview.judge()
         return (overview, findings)

@@ -65,7 +65,7 @@ final class ProblemWatch: GroupService {
 
     private func publish(_ own: GetOverviewResponse, _ ownMetrics: WaitMetrics) {
         guard let router = workflows.router else { return }
-        SpreadDeadlocks.find(behind: own.problems, router, timeout: workflows.surveyTimeout) {
+        SpreadDeadlocks.find(behind: [own], router, timeout: workflows.surveyTimeout) {
             [self, group = workflows.group] deadlocks in
             guard group.isLeader, group.node.phase == .running else { return }
             var overview = own
@@ -116,6 +116,11 @@ final class ProblemWatch: GroupService {
         exposition.gauge(
             "raftoral_failing_callbacks", "Callbacks to URLs that keep failing. Only the leader counts them.",
             workflows.group.isLeader ? failingCallbackCount : 0)
+        let namespaces = workflows.engine.namespaces.all
+        let busyKeyCount: Int = workflows.group.isLeader ? namespaces.reduce(0) { $0 + $1.keyLines.keys.count } : 0
+        exposition.gauge(
+            "raftoral_busy_keys", "Keys of objects that calls hold or await. Only the leader counts them.", busyKeyCount
+        )
     }
 }
 
@@ -128,6 +133,7 @@ extension WorkflowProblem {
     fileprivate var messages: (begin: StaticString, end: StaticString) {
         switch reason {
         case .deadlock: return ("workflows are in a deadlock", "a deadlock is over")
+        case .keyBlocked: return ("keys of objects are blocked", "keys of objects are no longer blocked")
         case .scheduleStopped: return ("a schedule starts nothing", "a schedule is no problem any more")
         case .callbackLost: return ("callbacks were given up", "callbacks that were given up are no problem any more")
         case .quota: return ("a namespace has reached a quota", "a namespace is below its quota again")

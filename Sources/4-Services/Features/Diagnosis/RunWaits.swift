@@ -11,10 +11,12 @@ import RaftoralWorkflows
 extension WaitSurvey {
     /// Children of a run that are checked for a stuck one.
     private static let checkedChildCountMax: Int64 = 2_000
+    /// Children of a run that wait for the key of an object, and are checked for a stuck holder.
+    private static let checkedCallCountMax = 8
     /// The number of `summary` in `temporal.api.sdk.v1.UserMetadata`.
     private static let summaryField: UInt64 = 1
 
-    private var reasonsByGroup: [Int64: WaitReason] {
+    var reasonsByGroup: [Int64: WaitReason] {
         Dictionary(entries.map { ($0.group.id, $0.reason) }) { first, _ in first }
     }
 
@@ -48,7 +50,7 @@ extension WaitSurvey {
         }.filter { !$0.stuckChildren.isEmpty }
     }
 
-    private func wait(of run: Execution, _ reasons: [Int64: WaitReason]) throws(StorageError) -> RunWait? {
+    func wait(of run: Execution, _ reasons: [Int64: WaitReason]) throws(StorageError) -> RunWait? {
         let message = try database.first(
             "SELECT message FROM run_waits WHERE run = ? AND message IS NOT NULL", [.index(run.id.index)]
         ) { $0.text(0) }
@@ -58,12 +60,14 @@ extension WaitSurvey {
         let group = WaitGroup(wait, of: run.state)
         let reason = reasons[group.id] ?? WaitReason(wait.kind)
         let explanation = Explanation(group, reason, wait, self)
-        return RunWait(
+        var answer = RunWait(
             runID: run.state.runID, workflowID: run.request.workflowID, reason: reason, isStuck: reason.isStuck,
             summary: run.sdk.format > 0 && !said.isEmpty ? said.shortened(to: 200) : explanation.summary,
             remedy: explanation.remedy, sinceMilliseconds: wait.sinceMilliseconds,
             untilMilliseconds: wait.untilMilliseconds, attempt: wait.attempt, activityID: wait.activityID,
             taskQueue: wait.queue, query: Explanation.query(group, reason))
+        if wait.kind == .key { (answer.summary, answer.remedy, _) = try explainKey(of: run, reasons) }
+        return answer
     }
 
     /// What the workflow has said of its wait. Empty: nothing, or a codec has encoded it.
@@ -91,6 +95,7 @@ extension WaitSurvey {
     ) throws(StorageError) -> [StuckChild] {
         guard reasons.values.contains(where: \.isStuck) else { return [] }
         var found: LogIndex?
+        var calls: [LogIndex] = []
         try database.each(
             """
             SELECT run, wait FROM run_states AS r INDEXED BY states_by_parent CROSS JOIN run_waits USING (run)
@@ -100,11 +105,19 @@ extension WaitSurvey {
                 .int(namespace), .text(workflowID), .integer(RunTables.openMilliseconds),
                 .text(runID), .integer(Self.checkedChildCountMax),
             ]
-        ) { if found == nil, reasons[$0.integer(1)]?.isStuck == true { found = LogIndex($0.number(0)) } }
+        ) { row in
+            let reason = reasons[row.integer(1)]
+            if found == nil, reason?.isStuck == true { found = LogIndex(row.number(0)) }
+            if reason == .key { calls.append(LogIndex(row.number(0))) }
+        }
+        for index in calls.prefix(Self.checkedCallCountMax) where found == nil {
+            if let call = try run(index), try explainKey(of: call, reasons).isHolderStuck { found = index }
+        }
         guard let found, let child = try run(found), let wait = try wait(of: child, reasons) else { return [] }
         return [
             StuckChild(
-                runID: wait.runID, workflowID: wait.workflowID, reason: wait.reason, summary: wait.summary,
+                runID: wait.runID, workflowID: wait.workflowID, reason: wait.reason,
+                summary: wait.isStuck ? wait.summary : "It waits for \(wait.summary)",
                 remedy: wait.remedy)
         ]
     }

@@ -47,7 +47,7 @@ struct WaitMetrics: Sendable {
         kinds: WaitReason.all.filter { !$0.isStuck }.map(\.name))
     private var ages = Family(
         "raftoral_longest_wait_seconds", "For how long the oldest run has been stuck or queued.", labels,
-        kinds: (WaitReason.stuck + [.queued]).map(\.name))
+        kinds: (WaitReason.stuck + [.queued, .key]).map(\.name))
     private var ended = Family(
         "raftoral_recently_ended_workflows", "Runs that have ended in the last hour. Timeouts count as failures.",
         ["namespace", "type", "outcome"], kinds: ["failed", "other"])

@@ -38,7 +38,7 @@ struct WaitSurvey {
         let critical = Wait.Kind.allCases.filter(\.mayBeStuck).map { "\($0.rawValue)" }.joined(separator: ", ")
         for kinds in ["kind IN (\(critical))", "kind NOT IN (\(critical))"] {
             let end = entries.count + Self.groupCountMax
-            for section in namespaces.flatMap(RunKind.sections) where entries.count < end {
+            for section in namespaces.flatMap(RunKind.retainedSections) where entries.count < end {
                 try database.each(
                     "SELECT \(WaitGroup.columns) FROM wait_groups WHERE namespace = ? AND \(kinds) ORDER BY count DESC LIMIT ?",
                     [.int(section), .int(end - entries.count)]
@@ -180,7 +180,7 @@ extension WaitReason {
     ]
     static let all =
         stuck + [.queued, .workflowTask, .activity, .paused, .child, .timer, .delayedStart, .signal]
-        + [.operation, .workflowPaused]
+        + [.operation, .workflowPaused, .key]
 
     /// As long as no queue is judged.
     init(_ kind: Wait.Kind) {
@@ -194,6 +194,7 @@ extension WaitReason {
             case .paused: .paused
             case .workflowPaused: .workflowPaused
             case .child: .child
+            case .key: .key
             case .operationFails: .operationFails
             case .operation: .operation
             case .timer: .timer

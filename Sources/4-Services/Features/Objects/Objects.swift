@@ -9,7 +9,7 @@ import RaftoralWorkflows
 package final class Objects: Feature, RunIndex {
     /// `fairness_key` has the id of the object, and `due_ms` and `event` the place. `poll` is set for the holder, and `token` for a
     /// call that a move holds.
-    private static let placeKind: Int64 = 110
+    static let placeKind: Int64 = 110
 
     package static var runIndex: (any RunIndex.Type)? { Self.self }
 

@@ -99,7 +99,7 @@ struct GroupOverviews {
     ) {
         let (answers, silent) = (parts.compactMap { $0 }, zip(groups, parts).filter { $0.1 == nil }.map(\.0))
         // A second wait for a silent group would find nothing.
-        SpreadDeadlocks.find(behind: silent.isEmpty ? answers.flatMap(\.problems) : [], router, timeout: timeout) {
+        SpreadDeadlocks.find(behind: silent.isEmpty ? answers : [], router, timeout: timeout) {
             deadlocks in
             var whole = empty
             whole.add(answers, without: silent, deadlocks: deadlocks)

@@ -42,7 +42,7 @@ extension GetOverviewResponse {
     }
 
     private mutating func addProblems(of parts: [GetOverviewResponse], _ deadlocks: [WorkflowProblem]) {
-        problems = parts.flatMap(\.problems).merged(by: \.sumKey) { $0.add($1) }
+        problems = parts.flatMap(\.problems).joinedBySubject
         // Only the runs of all shards together tell whether the failures of a type have jumped.
         let shared = Dictionary(grouping: parts.flatMap(\.types), by: \.key).filter { $0.value.count > 1 }
         let replaced = Set(deadlocks.map(\.sumKey))
@@ -117,6 +117,10 @@ extension FixedWidthInteger {
     fileprivate mutating func change(by difference: Int64) {
         self = Self(clamping: Int64(clamping: self) &+ difference)
     }
+}
+
+extension [WorkflowProblem] {
+    var joinedBySubject: Self { merged(by: \.sumKey) { $0.add($1) } }
 }
 
 extension WorkflowProblem {

@@ -18,23 +18,33 @@ struct SpreadDeadlocks {
         limits = shards.first?.limits.compactMap { try? QueueSettings(decoding: $0) } ?? []
     }
 
-    /// Searches the spread namespaces in which runs are stuck behind a limit.
+    /// Searches the spread namespaces in which runs are stuck behind a limit, or calls wait for the keys of objects.
     static func find(
-        behind problems: [WorkflowProblem], _ router: Router, timeout: Nanoseconds,
+        behind overviews: [GetOverviewResponse], _ router: Router, timeout: Nanoseconds,
         completion: @escaping ([WorkflowProblem]) -> Void
     ) {
+        let problems = overviews.flatMap(\.problems)
         let names = Set(problems.filter { $0.reason == .limit }.map(\.namespace)).ordered().filter {
             router.shards(of: $0).count > 1
         }
-        guard !names.isEmpty else { return completion([]) }
-        var found: [String: [WorkflowProblem]] = [:]
-        for name in names {
+        let withKeys = Set(overviews.flatMap(\.namespacesWithKeyWaits)).ordered()
+        let searchCount = names.count + withKeys.count
+        guard searchCount > 0 else { return completion([]) }
+        var found: [Int: [WorkflowProblem]] = [:]
+        func take(_ deadlocks: [WorkflowProblem], at index: Int) {
+            found[index] = deadlocks
+            if found.count == searchCount { completion((0..<searchCount).flatMap { found[$0] ?? [] }) }
+        }
+        for (index, name) in withKeys.enumerated() {
+            let search = SpreadCycles(namespace: name, router: router, timeout: timeout)
+            search.find { take($0, at: names.count + index) }
+        }
+        for (index, name) in names.enumerated() {
             router.callShards(of: name, timeout: timeout) { _ in
                 GetBlockedRunsRequest(namespace: name)
             } completion: { result in
                 var search = Self((try? result.get())?.map(\.answer) ?? [])
-                found[name] = search.problems(in: name)
-                if found.count == names.count { completion(names.flatMap { found[$0] ?? [] }) }
+                take(search.problems(in: name), at: index)
             }
         }
     }
@@ -74,7 +84,7 @@ struct SpreadDeadlocks {
 
 extension WaitSurvey {
     /// What one shard sends for the search of deadlocks across groups.
-    private static let blockedByteCountMax = 1 << 20
+    static let blockedByteCountMax = 1 << 20
 
     /// Parents come first. Of the runs that wait for a slot, only children matter.
     func blockedRuns() throws(StorageError) -> [BlockedRun] {

@@ -547,6 +547,51 @@ void   raftoral__engine__gate__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__gate__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__gate_class__init
+                     (Raftoral__Engine__GateClass         *message)
+{
+  static const Raftoral__Engine__GateClass init_value = RAFTORAL__ENGINE__GATE_CLASS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__gate_class__get_packed_size
+                     (const Raftoral__Engine__GateClass *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__gate_class__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__gate_class__pack
+                     (const Raftoral__Engine__GateClass *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__gate_class__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__gate_class__pack_to_buffer
+                     (const Raftoral__Engine__GateClass *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__gate_class__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__GateClass *
+       raftoral__engine__gate_class__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__GateClass *)
+     protobuf_c_message_unpack (&raftoral__engine__gate_class__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__gate_class__free_unpacked
+                     (Raftoral__Engine__GateClass *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__gate_class__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__set_gate__init
                      (Raftoral__Engine__SetGate         *message)
 {
@@ -1262,7 +1307,7 @@ const ProtobufCMessageDescriptor raftoral__engine__import_run__descriptor =
   (ProtobufCMessageInit) raftoral__engine__import_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__import_content__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__import_content__field_descriptors[4] =
 {
   {
     "state",
@@ -1300,16 +1345,29 @@ static const ProtobufCFieldDescriptor raftoral__engine__import_content__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "state_version",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ImportContent, state_version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__import_content__field_indices_by_name[] = {
   1,   /* field[1] = history */
   2,   /* field[2] = source_description */
   0,   /* field[0] = state */
+  3,   /* field[3] = state_version */
 };
 static const ProtobufCIntRange raftoral__engine__import_content__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__import_content__descriptor =
 {
@@ -1319,7 +1377,7 @@ const ProtobufCMessageDescriptor raftoral__engine__import_content__descriptor =
   "Raftoral__Engine__ImportContent",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ImportContent),
-  3,
+  4,
   raftoral__engine__import_content__field_descriptors,
   raftoral__engine__import_content__field_indices_by_name,
   1,  raftoral__engine__import_content__number_ranges,
@@ -1621,7 +1679,7 @@ const ProtobufCMessageDescriptor raftoral__engine__discard_run__descriptor =
   (ProtobufCMessageInit) raftoral__engine__discard_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__gate__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__gate__field_descriptors[4] =
 {
   {
     "revision",
@@ -1659,8 +1717,21 @@ static const ProtobufCFieldDescriptor raftoral__engine__gate__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "closed_classes",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__Gate, n_closed_classes),
+    offsetof(Raftoral__Engine__Gate, closed_classes),
+    &raftoral__engine__gate_class__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__gate__field_indices_by_name[] = {
+  3,   /* field[3] = closed_classes */
   2,   /* field[2] = open_types */
   0,   /* field[0] = revision */
   1,   /* field[1] = state */
@@ -1668,7 +1739,7 @@ static const unsigned raftoral__engine__gate__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__engine__gate__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__gate__descriptor =
 {
@@ -1678,14 +1749,78 @@ const ProtobufCMessageDescriptor raftoral__engine__gate__descriptor =
   "Raftoral__Engine__Gate",
   "raftoral.engine",
   sizeof(Raftoral__Engine__Gate),
-  3,
+  4,
   raftoral__engine__gate__field_descriptors,
   raftoral__engine__gate__field_indices_by_name,
   1,  raftoral__engine__gate__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__gate__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__set_gate__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__engine__gate_class__field_descriptors[3] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__GateClass, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "holder",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__GateClass, holder),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revision",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__GateClass, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__gate_class__field_indices_by_name[] = {
+  1,   /* field[1] = holder */
+  0,   /* field[0] = name */
+  2,   /* field[2] = revision */
+};
+static const ProtobufCIntRange raftoral__engine__gate_class__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__gate_class__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.GateClass",
+  "GateClass",
+  "Raftoral__Engine__GateClass",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__GateClass),
+  3,
+  raftoral__engine__gate_class__field_descriptors,
+  raftoral__engine__gate_class__field_indices_by_name,
+  1,  raftoral__engine__gate_class__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__gate_class__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__set_gate__field_descriptors[2] =
 {
   {
     "gate",
@@ -1699,14 +1834,27 @@ static const ProtobufCFieldDescriptor raftoral__engine__set_gate__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "sets_classes",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SetGate, sets_classes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__set_gate__field_indices_by_name[] = {
   0,   /* field[0] = gate */
+  1,   /* field[1] = sets_classes */
 };
 static const ProtobufCIntRange raftoral__engine__set_gate__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__set_gate__descriptor =
 {
@@ -1716,7 +1864,7 @@ const ProtobufCMessageDescriptor raftoral__engine__set_gate__descriptor =
   "Raftoral__Engine__SetGate",
   "raftoral.engine",
   sizeof(Raftoral__Engine__SetGate),
-  1,
+  2,
   raftoral__engine__set_gate__field_descriptors,
   raftoral__engine__set_gate__field_indices_by_name,
   1,  raftoral__engine__set_gate__number_ranges,

@@ -97,6 +97,51 @@ void   raftoral__export_runs_response__free_unpacked
   assert(message->base.descriptor == &raftoral__export_runs_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__exported_class__init
+                     (Raftoral__ExportedClass         *message)
+{
+  static const Raftoral__ExportedClass init_value = RAFTORAL__EXPORTED_CLASS__INIT;
+  *message = init_value;
+}
+size_t raftoral__exported_class__get_packed_size
+                     (const Raftoral__ExportedClass *message)
+{
+  assert(message->base.descriptor == &raftoral__exported_class__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__exported_class__pack
+                     (const Raftoral__ExportedClass *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__exported_class__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__exported_class__pack_to_buffer
+                     (const Raftoral__ExportedClass *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__exported_class__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ExportedClass *
+       raftoral__exported_class__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ExportedClass *)
+     protobuf_c_message_unpack (&raftoral__exported_class__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__exported_class__free_unpacked
+                     (Raftoral__ExportedClass *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__exported_class__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__export_position__init
                      (Raftoral__ExportPosition         *message)
 {
@@ -547,7 +592,7 @@ void   raftoral__sync_import_response__free_unpacked
   assert(message->base.descriptor == &raftoral__sync_import_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__export_runs_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__export_runs_request__field_descriptors[6] =
 {
   {
     "namespace",
@@ -597,17 +642,43 @@ static const ProtobufCFieldDescriptor raftoral__export_runs_request__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "takes_objects",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExportRunsRequest, takes_objects),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lists_classes",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExportRunsRequest, lists_classes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__export_runs_request__field_indices_by_name[] = {
+  5,   /* field[5] = lists_classes */
   0,   /* field[0] = namespace */
   3,   /* field[3] = page_token */
   1,   /* field[1] = query */
   2,   /* field[2] = scope */
+  4,   /* field[4] = takes_objects */
 };
 static const ProtobufCIntRange raftoral__export_runs_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__export_runs_request__descriptor =
 {
@@ -617,14 +688,14 @@ const ProtobufCMessageDescriptor raftoral__export_runs_request__descriptor =
   "Raftoral__ExportRunsRequest",
   "raftoral",
   sizeof(Raftoral__ExportRunsRequest),
-  4,
+  6,
   raftoral__export_runs_request__field_descriptors,
   raftoral__export_runs_request__field_indices_by_name,
   1,  raftoral__export_runs_request__number_ranges,
   (ProtobufCMessageInit) raftoral__export_runs_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__export_runs_response__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__export_runs_response__field_descriptors[8] =
 {
   {
     "runs",
@@ -687,6 +758,30 @@ static const ProtobufCFieldDescriptor raftoral__export_runs_response__field_desc
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "has_objects",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExportRunsResponse, has_objects),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "classes",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__ExportRunsResponse, n_classes),
+    offsetof(Raftoral__ExportRunsResponse, classes),
+    &raftoral__exported_class__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "hash_range",
     350,
     PROTOBUF_C_LABEL_NONE,
@@ -700,7 +795,9 @@ static const ProtobufCFieldDescriptor raftoral__export_runs_response__field_desc
   },
 };
 static const unsigned raftoral__export_runs_response__field_indices_by_name[] = {
-  5,   /* field[5] = hash_range */
+  6,   /* field[6] = classes */
+  5,   /* field[5] = has_objects */
+  7,   /* field[7] = hash_range */
   2,   /* field[2] = is_cut */
   1,   /* field[1] = next_page_token */
   3,   /* field[3] = omitted */
@@ -710,8 +807,8 @@ static const unsigned raftoral__export_runs_response__field_indices_by_name[] = 
 static const ProtobufCIntRange raftoral__export_runs_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 350, 5 },
-  { 0, 6 }
+  { 350, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__export_runs_response__descriptor =
 {
@@ -721,14 +818,65 @@ const ProtobufCMessageDescriptor raftoral__export_runs_response__descriptor =
   "Raftoral__ExportRunsResponse",
   "raftoral",
   sizeof(Raftoral__ExportRunsResponse),
-  6,
+  8,
   raftoral__export_runs_response__field_descriptors,
   raftoral__export_runs_response__field_indices_by_name,
   2,  raftoral__export_runs_response__number_ranges,
   (ProtobufCMessageInit) raftoral__export_runs_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__export_position__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__exported_class__field_descriptors[2] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExportedClass, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_selected",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExportedClass, is_selected),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__exported_class__field_indices_by_name[] = {
+  1,   /* field[1] = is_selected */
+  0,   /* field[0] = name */
+};
+static const ProtobufCIntRange raftoral__exported_class__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__exported_class__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ExportedClass",
+  "ExportedClass",
+  "Raftoral__ExportedClass",
+  "raftoral",
+  sizeof(Raftoral__ExportedClass),
+  2,
+  raftoral__exported_class__field_descriptors,
+  raftoral__exported_class__field_indices_by_name,
+  1,  raftoral__exported_class__number_ranges,
+  (ProtobufCMessageInit) raftoral__exported_class__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__export_position__field_descriptors[5] =
 {
   {
     "after",
@@ -778,9 +926,22 @@ static const ProtobufCFieldDescriptor raftoral__export_position__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "after_state",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExportPosition, after_state),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__export_position__field_indices_by_name[] = {
   0,   /* field[0] = after */
+  4,   /* field[4] = after_state */
   3,   /* field[3] = event_count */
   1,   /* field[1] = last */
   2,   /* field[2] = next_event_id */
@@ -788,7 +949,7 @@ static const unsigned raftoral__export_position__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__export_position__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__export_position__descriptor =
 {
@@ -798,7 +959,7 @@ const ProtobufCMessageDescriptor raftoral__export_position__descriptor =
   "Raftoral__ExportPosition",
   "raftoral",
   sizeof(Raftoral__ExportPosition),
-  4,
+  5,
   raftoral__export_position__field_descriptors,
   raftoral__export_position__field_indices_by_name,
   1,  raftoral__export_position__number_ranges,

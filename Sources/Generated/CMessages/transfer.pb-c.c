@@ -52,6 +52,51 @@ void   raftoral__transferred_run__free_unpacked
   assert(message->base.descriptor == &raftoral__transferred_run__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__transferred_object__init
+                     (Raftoral__TransferredObject         *message)
+{
+  static const Raftoral__TransferredObject init_value = RAFTORAL__TRANSFERRED_OBJECT__INIT;
+  *message = init_value;
+}
+size_t raftoral__transferred_object__get_packed_size
+                     (const Raftoral__TransferredObject *message)
+{
+  assert(message->base.descriptor == &raftoral__transferred_object__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__transferred_object__pack
+                     (const Raftoral__TransferredObject *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__transferred_object__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__transferred_object__pack_to_buffer
+                     (const Raftoral__TransferredObject *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__transferred_object__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__TransferredObject *
+       raftoral__transferred_object__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__TransferredObject *)
+     protobuf_c_message_unpack (&raftoral__transferred_object__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__transferred_object__free_unpacked
+                     (Raftoral__TransferredObject *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__transferred_object__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__import_record__init
                      (Raftoral__ImportRecord         *message)
 {
@@ -140,6 +185,51 @@ void   raftoral__namespace_gate__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &raftoral__namespace_gate__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__closed_class__init
+                     (Raftoral__ClosedClass         *message)
+{
+  static const Raftoral__ClosedClass init_value = RAFTORAL__CLOSED_CLASS__INIT;
+  *message = init_value;
+}
+size_t raftoral__closed_class__get_packed_size
+                     (const Raftoral__ClosedClass *message)
+{
+  assert(message->base.descriptor == &raftoral__closed_class__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__closed_class__pack
+                     (const Raftoral__ClosedClass *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__closed_class__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__closed_class__pack_to_buffer
+                     (const Raftoral__ClosedClass *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__closed_class__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ClosedClass *
+       raftoral__closed_class__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ClosedClass *)
+     protobuf_c_message_unpack (&raftoral__closed_class__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__closed_class__free_unpacked
+                     (Raftoral__ClosedClass *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__closed_class__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__set_gate_request__init
@@ -1087,7 +1177,7 @@ void   raftoral__import_setting_response__free_unpacked
   assert(message->base.descriptor == &raftoral__import_setting_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__transferred_run__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__transferred_run__field_descriptors[11] =
 {
   {
     "workflow_id",
@@ -1197,12 +1287,38 @@ static const ProtobufCFieldDescriptor raftoral__transferred_run__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "object",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TransferredRun, object),
+    &raftoral__transferred_object__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "object_state",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TransferredRun, object_state),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__transferred_run__field_indices_by_name[] = {
   4,   /* field[4] = buffered_events */
   3,   /* field[3] = description */
   8,   /* field[8] = held_milliseconds */
   2,   /* field[2] = history */
+  9,   /* field[9] = object */
+  10,   /* field[10] = object_state */
   6,   /* field[6] = parent_is_fenced */
   1,   /* field[1] = run_id */
   7,   /* field[7] = source_namespace */
@@ -1212,7 +1328,7 @@ static const unsigned raftoral__transferred_run__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__transferred_run__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor =
 {
@@ -1222,11 +1338,114 @@ const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor =
   "Raftoral__TransferredRun",
   "raftoral",
   sizeof(Raftoral__TransferredRun),
-  9,
+  11,
   raftoral__transferred_run__field_descriptors,
   raftoral__transferred_run__field_indices_by_name,
   1,  raftoral__transferred_run__number_ranges,
   (ProtobufCMessageInit) raftoral__transferred_run__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__transferred_object__field_descriptors[6] =
+{
+  {
+    "role",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TransferredObject, role),
+    &raftoral__key_role__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state_version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TransferredObject, state_version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "changed_milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TransferredObject, changed_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "place_milliseconds",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TransferredObject, place_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "place_sequence",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TransferredObject, place_sequence),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "joiners",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__TransferredObject, n_joiners),
+    offsetof(Raftoral__TransferredObject, joiners),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__transferred_object__field_indices_by_name[] = {
+  2,   /* field[2] = changed_milliseconds */
+  5,   /* field[5] = joiners */
+  3,   /* field[3] = place_milliseconds */
+  4,   /* field[4] = place_sequence */
+  0,   /* field[0] = role */
+  1,   /* field[1] = state_version */
+};
+static const ProtobufCIntRange raftoral__transferred_object__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__transferred_object__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.TransferredObject",
+  "TransferredObject",
+  "Raftoral__TransferredObject",
+  "raftoral",
+  sizeof(Raftoral__TransferredObject),
+  6,
+  raftoral__transferred_object__field_descriptors,
+  raftoral__transferred_object__field_indices_by_name,
+  1,  raftoral__transferred_object__number_ranges,
+  (ProtobufCMessageInit) raftoral__transferred_object__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__import_record__field_descriptors[15] =
@@ -1449,7 +1668,7 @@ const ProtobufCMessageDescriptor raftoral__import_record__descriptor =
   (ProtobufCMessageInit) raftoral__import_record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__namespace_gate__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__namespace_gate__field_descriptors[4] =
 {
   {
     "revision",
@@ -1487,8 +1706,21 @@ static const ProtobufCFieldDescriptor raftoral__namespace_gate__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "closed_classes",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__NamespaceGate, n_closed_classes),
+    offsetof(Raftoral__NamespaceGate, closed_classes),
+    &raftoral__closed_class__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__namespace_gate__field_indices_by_name[] = {
+  3,   /* field[3] = closed_classes */
   1,   /* field[1] = closure */
   2,   /* field[2] = open_types */
   0,   /* field[0] = revision */
@@ -1496,7 +1728,7 @@ static const unsigned raftoral__namespace_gate__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__namespace_gate__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__namespace_gate__descriptor =
 {
@@ -1506,14 +1738,78 @@ const ProtobufCMessageDescriptor raftoral__namespace_gate__descriptor =
   "Raftoral__NamespaceGate",
   "raftoral",
   sizeof(Raftoral__NamespaceGate),
-  3,
+  4,
   raftoral__namespace_gate__field_descriptors,
   raftoral__namespace_gate__field_indices_by_name,
   1,  raftoral__namespace_gate__number_ranges,
   (ProtobufCMessageInit) raftoral__namespace_gate__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__set_gate_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__closed_class__field_descriptors[3] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ClosedClass, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "holder",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ClosedClass, holder),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revision",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ClosedClass, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__closed_class__field_indices_by_name[] = {
+  1,   /* field[1] = holder */
+  0,   /* field[0] = name */
+  2,   /* field[2] = revision */
+};
+static const ProtobufCIntRange raftoral__closed_class__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__closed_class__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ClosedClass",
+  "ClosedClass",
+  "Raftoral__ClosedClass",
+  "raftoral",
+  sizeof(Raftoral__ClosedClass),
+  3,
+  raftoral__closed_class__field_descriptors,
+  raftoral__closed_class__field_indices_by_name,
+  1,  raftoral__closed_class__number_ranges,
+  (ProtobufCMessageInit) raftoral__closed_class__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__set_gate_request__field_descriptors[3] =
 {
   {
     "namespace",
@@ -1539,15 +1835,28 @@ static const ProtobufCFieldDescriptor raftoral__set_gate_request__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "sets_classes",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SetGateRequest, sets_classes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__set_gate_request__field_indices_by_name[] = {
   1,   /* field[1] = gate */
   0,   /* field[0] = namespace */
+  2,   /* field[2] = sets_classes */
 };
 static const ProtobufCIntRange raftoral__set_gate_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__set_gate_request__descriptor =
 {
@@ -1557,7 +1866,7 @@ const ProtobufCMessageDescriptor raftoral__set_gate_request__descriptor =
   "Raftoral__SetGateRequest",
   "raftoral",
   sizeof(Raftoral__SetGateRequest),
-  2,
+  3,
   raftoral__set_gate_request__field_descriptors,
   raftoral__set_gate_request__field_indices_by_name,
   1,  raftoral__set_gate_request__number_ranges,
@@ -2972,6 +3281,40 @@ const ProtobufCMessageDescriptor raftoral__import_setting_response__descriptor =
   0,  raftoral__import_setting_response__number_ranges,
   (ProtobufCMessageInit) raftoral__import_setting_response__init,
   NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCEnumValue raftoral__key_role__enum_values_by_number[5] =
+{
+  { "KEY_ROLE_UNSPECIFIED", "RAFTORAL__KEY_ROLE__KEY_ROLE_UNSPECIFIED", 0 },
+  { "KEY_ROLE_STATE", "RAFTORAL__KEY_ROLE__KEY_ROLE_STATE", 1 },
+  { "KEY_ROLE_DELAYED_CALL", "RAFTORAL__KEY_ROLE__KEY_ROLE_DELAYED_CALL", 2 },
+  { "KEY_ROLE_WAITING_CALL", "RAFTORAL__KEY_ROLE__KEY_ROLE_WAITING_CALL", 3 },
+  { "KEY_ROLE_GRANTED_CALL", "RAFTORAL__KEY_ROLE__KEY_ROLE_GRANTED_CALL", 4 },
+};
+static const ProtobufCIntRange raftoral__key_role__value_ranges[] = {
+{0, 0},{0, 5}
+};
+static const ProtobufCEnumValueIndex raftoral__key_role__enum_values_by_name[5] =
+{
+  { "KEY_ROLE_DELAYED_CALL", 2 },
+  { "KEY_ROLE_GRANTED_CALL", 4 },
+  { "KEY_ROLE_STATE", 1 },
+  { "KEY_ROLE_UNSPECIFIED", 0 },
+  { "KEY_ROLE_WAITING_CALL", 3 },
+};
+const ProtobufCEnumDescriptor raftoral__key_role__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.KeyRole",
+  "KeyRole",
+  "Raftoral__KeyRole",
+  "raftoral",
+  5,
+  raftoral__key_role__enum_values_by_number,
+  5,
+  raftoral__key_role__enum_values_by_name,
+  1,
+  raftoral__key_role__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
 static const ProtobufCEnumValue raftoral__hold_stage__enum_values_by_number[7] =
 {

@@ -23,6 +23,7 @@ package enum AllEngineMessages {
         RunTransfer.self,
         ImportContent.self,
         Gate.self,
+        GateClass.self,
         EndpointChanges.self,
         NexusOutcome.self,
         NexusAttempts.self,

@@ -554,11 +554,14 @@ public struct ImportContent: ComparedByEncoding {
     public var state: [UInt8]
     public var history: [UInt8]
     public var sourceDescription: [UInt8]
+    /// Of a call of an object: that of its key when the call was read.
+    public var stateVersion: String
 
-    public init(state: [UInt8] = [], history: [UInt8] = [], sourceDescription: [UInt8] = []) {
+    public init(state: [UInt8] = [], history: [UInt8] = [], sourceDescription: [UInt8] = [], stateVersion: String = "") {
         self.state = state
         self.history = history
         self.sourceDescription = sourceDescription
+        self.stateVersion = stateVersion
     }
 }
 
@@ -579,11 +582,13 @@ extension ImportContent: ProtobufMessage {
         self.init(
             state: FieldReader.bytes(raw.pointee.state),
             history: FieldReader.bytes(raw.pointee.history),
-            sourceDescription: FieldReader.bytes(raw.pointee.source_description))
+            sourceDescription: FieldReader.bytes(raw.pointee.source_description),
+            stateVersion: try FieldReader.text(raw.pointee.state_version, "raftoral.engine.ImportContent.state_version"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.stateVersion.isEmpty { writer.text(4, self.stateVersion) }
         if !self.sourceDescription.isEmpty { writer.bytes(3, self.sourceDescription) }
         if !self.history.isEmpty { writer.bytes(2, self.history) }
         if !self.state.isEmpty { writer.bytes(1, self.state) }
@@ -748,11 +753,14 @@ public struct Gate: ComparedByEncoding {
     public var revision: Int64
     public var state: GateState
     public var openTypes: [String]
+    /// From protocol level 10 on.
+    public var closedClasses: [GateClass]
 
-    public init(revision: Int64 = 0, state: GateState = .`open`, openTypes: [String] = []) {
+    public init(revision: Int64 = 0, state: GateState = .`open`, openTypes: [String] = [], closedClasses: [GateClass] = []) {
         self.revision = revision
         self.state = state
         self.openTypes = openTypes
+        self.closedClasses = closedClasses
     }
 }
 
@@ -773,23 +781,67 @@ extension Gate: ProtobufMessage {
         self.init(
             revision: raw.pointee.revision,
             state: GateState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)),
-            openTypes: try FieldReader.list(raw.pointee.n_open_types, raw.pointee.open_types) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.Gate.open_types") })
+            openTypes: try FieldReader.list(raw.pointee.n_open_types, raw.pointee.open_types) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.Gate.open_types") },
+            closedClasses: try FieldReader.list(raw.pointee.n_closed_classes, raw.pointee.closed_classes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.Gate.closed_classes") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.closedClasses.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
         for element in self.openTypes.reversed() { writer.text(3, element) }
         if self.state.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.state.rawValue)) }
         if self.revision != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.revision)) }
     }
 }
 
+public struct GateClass: ComparedByEncoding {
+    public var name: String
+    public var holder: String
+    public var revision: Int64
+
+    public init(name: String = "", holder: String = "", revision: Int64 = 0) {
+        self.name = name
+        self.holder = holder
+        self.revision = revision
+    }
+}
+
+extension GateClass: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__GateClass
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__gate_class__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.GateClass" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__gate_class__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            name: try FieldReader.text(raw.pointee.name, "raftoral.engine.GateClass.name"),
+            holder: try FieldReader.text(raw.pointee.holder, "raftoral.engine.GateClass.holder"),
+            revision: raw.pointee.revision)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.revision != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.revision)) }
+        if !self.holder.isEmpty { writer.text(2, self.holder) }
+        if !self.name.isEmpty { writer.text(1, self.name) }
+    }
+}
+
 extension ExecutionCommand {
     public struct SetGate: Equatable, Sendable {
         public var gate: Optional<Gate>
+        public var setsClasses: Bool
 
-        public init(gate: Gate? = nil) {
+        public init(gate: Gate? = nil, setsClasses: Bool = false) {
             self.gate = gate
+            self.setsClasses = setsClasses
         }
     }
 }
@@ -800,11 +852,13 @@ extension ExecutionCommand.SetGate: ProtobufMapped {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            gate: try FieldReader.message(raw.pointee.gate))
+            gate: try FieldReader.message(raw.pointee.gate),
+            setsClasses: raw.pointee.sets_classes != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.setsClasses { writer.varint(2, self.setsClasses ? 1 : 0) }
         if let value = self.gate { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }

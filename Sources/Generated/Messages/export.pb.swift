@@ -46,12 +46,19 @@ public struct ExportRunsRequest: WireMessage {
     public var query: String
     public var scope: ExportScope
     public var pageToken: [UInt8]
+    /// A query selects a key with all its calls if the class as WorkflowType and the object's id as WorkflowId suffice to meet it.
+    /// false: the states and calls of objects are in `omitted`.
+    public var takesObjects: Bool
+    /// Each shard answers with its `classes` instead of runs.
+    public var listsClasses: Bool
 
-    public init(namespace: String = "", query: String = "", scope: ExportScope = .unspecified, pageToken: [UInt8] = []) {
+    public init(namespace: String = "", query: String = "", scope: ExportScope = .unspecified, pageToken: [UInt8] = [], takesObjects: Bool = false, listsClasses: Bool = false) {
         self.namespace = namespace
         self.query = query
         self.scope = scope
         self.pageToken = pageToken
+        self.takesObjects = takesObjects
+        self.listsClasses = listsClasses
     }
 }
 
@@ -73,11 +80,15 @@ extension ExportRunsRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ExportRunsRequest.namespace"),
             query: try FieldReader.text(raw.pointee.query, "raftoral.ExportRunsRequest.query"),
             scope: ExportScope(rawValue: Int32(truncatingIfNeeded: raw.pointee.scope.rawValue)),
-            pageToken: FieldReader.bytes(raw.pointee.page_token))
+            pageToken: FieldReader.bytes(raw.pointee.page_token),
+            takesObjects: raw.pointee.takes_objects != 0,
+            listsClasses: raw.pointee.lists_classes != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.listsClasses { writer.varint(6, self.listsClasses ? 1 : 0) }
+        if self.takesObjects { writer.varint(5, self.takesObjects ? 1 : 0) }
         if !self.pageToken.isEmpty { writer.bytes(4, self.pageToken) }
         if self.scope.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.scope.rawValue)) }
         if !self.query.isEmpty { writer.text(2, self.query) }
@@ -97,14 +108,19 @@ public struct ExportRunsResponse: WireMessage {
     public var swiftCount: Int64
     /// Only from a backup: the part of the namespace that this file has.
     public var hashRange: HashRange
+    /// The namespace can have objects.
+    public var hasObjects: Bool
+    public var classes: [ExportedClass]
 
-    public init(runs: [TransferredRun] = [], nextPageToken: [UInt8] = [], isCut: Bool = false, omitted: [HeldRun] = [], swiftCount: Int64 = 0, hashRange: HashRange = 0) {
+    public init(runs: [TransferredRun] = [], nextPageToken: [UInt8] = [], isCut: Bool = false, omitted: [HeldRun] = [], swiftCount: Int64 = 0, hashRange: HashRange = 0, hasObjects: Bool = false, classes: [ExportedClass] = []) {
         self.runs = runs
         self.nextPageToken = nextPageToken
         self.isCut = isCut
         self.omitted = omitted
         self.swiftCount = swiftCount
         self.hashRange = hashRange
+        self.hasObjects = hasObjects
+        self.classes = classes
     }
 }
 
@@ -128,17 +144,59 @@ extension ExportRunsResponse: ProtobufMessage {
             isCut: raw.pointee.is_cut != 0,
             omitted: try FieldReader.list(raw.pointee.n_omitted, raw.pointee.omitted) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ExportRunsResponse.omitted") },
             swiftCount: raw.pointee.swift_count,
-            hashRange: HashRange(rawValue: raw.pointee.hash_range))
+            hashRange: HashRange(rawValue: raw.pointee.hash_range),
+            hasObjects: raw.pointee.has_objects != 0,
+            classes: try FieldReader.list(raw.pointee.n_classes, raw.pointee.classes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ExportRunsResponse.classes") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.hashRange.rawValue != 0 { writer.varint(350, UInt64(truncatingIfNeeded: self.hashRange.rawValue)) }
+        for element in self.classes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(7, since: mark) } }
+        if self.hasObjects { writer.varint(6, self.hasObjects ? 1 : 0) }
         if self.swiftCount != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.swiftCount)) }
         for element in self.omitted.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
         if self.isCut { writer.varint(3, self.isCut ? 1 : 0) }
         if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
         for element in self.runs.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
+    }
+}
+
+/// A class that has states or calls.
+public struct ExportedClass: WireMessage {
+    public var name: String
+    /// The query selects all its keys, also future ones.
+    public var isSelected: Bool
+
+    public init(name: String = "", isSelected: Bool = false) {
+        self.name = name
+        self.isSelected = isSelected
+    }
+}
+
+extension ExportedClass: ProtobufMessage {
+    public typealias Raw = Raftoral__ExportedClass
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__exported_class__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ExportedClass" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__exported_class__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            name: try FieldReader.text(raw.pointee.name, "raftoral.ExportedClass.name"),
+            isSelected: raw.pointee.is_selected != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.isSelected { writer.varint(2, self.isSelected ? 1 : 0) }
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }
 
@@ -152,12 +210,15 @@ public struct ExportPosition: WireMessage {
     public var nextEventID: Int64
     /// That `after` had when it was described.
     public var eventCount: Int64
+    /// While `last` is 0: the id of the last state that was looked at.
+    public var afterState: String
 
-    public init(after: Int64 = 0, last: Int64 = 0, nextEventID: Int64 = 0, eventCount: Int64 = 0) {
+    public init(after: Int64 = 0, last: Int64 = 0, nextEventID: Int64 = 0, eventCount: Int64 = 0, afterState: String = "") {
         self.after = after
         self.last = last
         self.nextEventID = nextEventID
         self.eventCount = eventCount
+        self.afterState = afterState
     }
 }
 
@@ -179,11 +240,13 @@ extension ExportPosition: ProtobufMessage {
             after: raw.pointee.after,
             last: raw.pointee.last,
             nextEventID: raw.pointee.next_event_id,
-            eventCount: raw.pointee.event_count)
+            eventCount: raw.pointee.event_count,
+            afterState: try FieldReader.text(raw.pointee.after_state, "raftoral.ExportPosition.after_state"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.afterState.isEmpty { writer.text(5, self.afterState) }
         if self.eventCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.eventCount)) }
         if self.nextEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.nextEventID)) }
         if self.last != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.last)) }

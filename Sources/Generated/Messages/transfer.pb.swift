@@ -7,6 +7,39 @@ import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
 
+public enum KeyRole: ProtobufEnum {
+    case unspecified
+    case state
+    case delayedCall
+    case waitingCall
+    /// It holds the key, or has held it.
+    case grantedCall
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .unspecified
+        case 1: self = .state
+        case 2: self = .delayedCall
+        case 3: self = .waitingCall
+        case 4: self = .grantedCall
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .unspecified: 0
+        case .state: 1
+        case .delayedCall: 2
+        case .waitingCall: 3
+        case .grantedCall: 4
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 public enum HoldStage: ProtobufEnum {
     case unspecified
     /// The first read. The run may be live on the source, so it is never released.
@@ -187,8 +220,12 @@ public struct TransferredRun: WireMessage {
     public var sourceNamespace: String
     /// Of a run that the move holds: when the hold began.
     public var heldMilliseconds: Int64
+    /// None: an ordinary workflow, whatever its id.
+    public var object: Optional<TransferredObject>
+    /// Temporal.api.common.v1.Payloads. A state has this instead of a history and a description.
+    public var objectState: [UInt8]
 
-    public init(workflowID: String = "", runID: String = "", history: [UInt8] = [], description: [UInt8] = [], bufferedEvents: [UInt8] = [], stage: HoldStage = .unspecified, parentIsFenced: Bool = false, sourceNamespace: String = "", heldMilliseconds: Int64 = 0) {
+    public init(workflowID: String = "", runID: String = "", history: [UInt8] = [], description: [UInt8] = [], bufferedEvents: [UInt8] = [], stage: HoldStage = .unspecified, parentIsFenced: Bool = false, sourceNamespace: String = "", heldMilliseconds: Int64 = 0, object: TransferredObject? = nil, objectState: [UInt8] = []) {
         self.workflowID = workflowID
         self.runID = runID
         self.history = history
@@ -198,6 +235,8 @@ public struct TransferredRun: WireMessage {
         self.parentIsFenced = parentIsFenced
         self.sourceNamespace = sourceNamespace
         self.heldMilliseconds = heldMilliseconds
+        self.object = object
+        self.objectState = objectState
     }
 }
 
@@ -224,11 +263,15 @@ extension TransferredRun: ProtobufMessage {
             stage: HoldStage(rawValue: Int32(truncatingIfNeeded: raw.pointee.stage.rawValue)),
             parentIsFenced: raw.pointee.parent_is_fenced != 0,
             sourceNamespace: try FieldReader.text(raw.pointee.source_namespace, "raftoral.TransferredRun.source_namespace"),
-            heldMilliseconds: raw.pointee.held_milliseconds)
+            heldMilliseconds: raw.pointee.held_milliseconds,
+            object: try FieldReader.message(raw.pointee.object),
+            objectState: FieldReader.bytes(raw.pointee.object_state))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.objectState.isEmpty { writer.bytes(11, self.objectState) }
+        if let value = self.object { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
         if self.heldMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.heldMilliseconds)) }
         if !self.sourceNamespace.isEmpty { writer.text(8, self.sourceNamespace) }
         if self.parentIsFenced { writer.varint(7, self.parentIsFenced ? 1 : 0) }
@@ -238,6 +281,64 @@ extension TransferredRun: ProtobufMessage {
         if !self.history.isEmpty { writer.bytes(3, self.history) }
         if !self.runID.isEmpty { writer.text(2, self.runID) }
         if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
+    }
+}
+
+/// What no history says about the state of an object, or about a call. A state has the id of its object, and is held like a running run.
+/// It has to arrive before the calls of its key.
+public struct TransferredObject: WireMessage {
+    public var role: KeyRole
+    /// Of the key when this run was read; empty: it had no state.
+    public var stateVersion: String
+    /// Of a state.
+    public var changedMilliseconds: Int64
+    /// These two order the calls that wait for a key.
+    public var placeMilliseconds: Int64
+    public var placeSequence: Int64
+    /// The ids of the workflows that await an open call besides its parent.
+    public var joiners: [String]
+
+    public init(role: KeyRole = .unspecified, stateVersion: String = "", changedMilliseconds: Int64 = 0, placeMilliseconds: Int64 = 0, placeSequence: Int64 = 0, joiners: [String] = []) {
+        self.role = role
+        self.stateVersion = stateVersion
+        self.changedMilliseconds = changedMilliseconds
+        self.placeMilliseconds = placeMilliseconds
+        self.placeSequence = placeSequence
+        self.joiners = joiners
+    }
+}
+
+extension TransferredObject: ProtobufMessage {
+    public typealias Raw = Raftoral__TransferredObject
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__transferred_object__init(raw) }
+    public static var protobufName: StaticString { "raftoral.TransferredObject" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__transferred_object__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            role: KeyRole(rawValue: Int32(truncatingIfNeeded: raw.pointee.role.rawValue)),
+            stateVersion: try FieldReader.text(raw.pointee.state_version, "raftoral.TransferredObject.state_version"),
+            changedMilliseconds: raw.pointee.changed_milliseconds,
+            placeMilliseconds: raw.pointee.place_milliseconds,
+            placeSequence: raw.pointee.place_sequence,
+            joiners: try FieldReader.list(raw.pointee.n_joiners, raw.pointee.joiners) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.TransferredObject.joiners") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.joiners.reversed() { writer.text(6, element) }
+        if self.placeSequence != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.placeSequence)) }
+        if self.placeMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.placeMilliseconds)) }
+        if self.changedMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.changedMilliseconds)) }
+        if !self.stateVersion.isEmpty { writer.text(2, self.stateVersion) }
+        if self.role.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.role.rawValue)) }
     }
 }
 
@@ -341,11 +442,14 @@ public struct NamespaceGate: WireMessage {
     public var closure: Closure
     /// Workflow types that work while the gate or an import closes the namespace.
     public var openTypes: [String]
+    /// Whatever the closure is.
+    public var closedClasses: [ClosedClass]
 
-    public init(revision: Int64 = 0, closure: Closure = .`open`, openTypes: [String] = []) {
+    public init(revision: Int64 = 0, closure: Closure = .`open`, openTypes: [String] = [], closedClasses: [ClosedClass] = []) {
         self.revision = revision
         self.closure = closure
         self.openTypes = openTypes
+        self.closedClasses = closedClasses
     }
 }
 
@@ -366,24 +470,72 @@ extension NamespaceGate: ProtobufMessage {
         self.init(
             revision: raw.pointee.revision,
             closure: Closure(rawValue: Int32(truncatingIfNeeded: raw.pointee.closure.rawValue)),
-            openTypes: try FieldReader.list(raw.pointee.n_open_types, raw.pointee.open_types) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.NamespaceGate.open_types") })
+            openTypes: try FieldReader.list(raw.pointee.n_open_types, raw.pointee.open_types) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.NamespaceGate.open_types") },
+            closedClasses: try FieldReader.list(raw.pointee.n_closed_classes, raw.pointee.closed_classes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.NamespaceGate.closed_classes") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.closedClasses.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
         for element in self.openTypes.reversed() { writer.text(3, element) }
         if self.closure.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.closure.rawValue)) }
         if self.revision != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.revision)) }
     }
 }
 
+/// The objects of this class live in another cluster. New calls and reads get UNAVAILABLE.
+public struct ClosedClass: WireMessage {
+    public var name: String
+    /// The move whose undo opens it again; empty: none.
+    public var holder: String
+    /// Of the gate before that move closed it.
+    public var revision: Int64
+
+    public init(name: String = "", holder: String = "", revision: Int64 = 0) {
+        self.name = name
+        self.holder = holder
+        self.revision = revision
+    }
+}
+
+extension ClosedClass: ProtobufMessage {
+    public typealias Raw = Raftoral__ClosedClass
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__closed_class__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ClosedClass" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__closed_class__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            name: try FieldReader.text(raw.pointee.name, "raftoral.ClosedClass.name"),
+            holder: try FieldReader.text(raw.pointee.holder, "raftoral.ClosedClass.holder"),
+            revision: raw.pointee.revision)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.revision != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.revision)) }
+        if !self.holder.isEmpty { writer.text(2, self.holder) }
+        if !self.name.isEmpty { writer.text(1, self.name) }
+    }
+}
+
 public struct SetGateRequest: WireMessage {
     public var namespace: String
     public var gate: Optional<NamespaceGate>
+    /// False: the closed classes stay as they are.
+    public var setsClasses: Bool
 
-    public init(namespace: String = "", gate: NamespaceGate? = nil) {
+    public init(namespace: String = "", gate: NamespaceGate? = nil, setsClasses: Bool = false) {
         self.namespace = namespace
         self.gate = gate
+        self.setsClasses = setsClasses
     }
 }
 
@@ -403,11 +555,13 @@ extension SetGateRequest: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.SetGateRequest.namespace"),
-            gate: try FieldReader.message(raw.pointee.gate))
+            gate: try FieldReader.message(raw.pointee.gate),
+            setsClasses: raw.pointee.sets_classes != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.setsClasses { writer.varint(3, self.setsClasses ? 1 : 0) }
         if let value = self.gate { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }

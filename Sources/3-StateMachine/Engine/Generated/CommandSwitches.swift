@@ -1047,8 +1047,8 @@ extension ExecutionCommand {
     @inlinable package static func decideAttempt(execution: Temporal.WorkflowExecution? = nil, activityID: String = "", startedIndex: LogIndex = 0, retries: Bool = false, repeatsLastAttempt: Bool = false) -> Self {
         .decideAttempt(.init(execution: execution, activityID: activityID, startedIndex: startedIndex, retries: retries, repeatsLastAttempt: repeatsLastAttempt))
     }
-    @inlinable package static func setGate(gate: Gate? = nil) -> Self {
-        .setGate(.init(gate: gate))
+    @inlinable package static func setGate(gate: Gate? = nil, setsClasses: Bool = false) -> Self {
+        .setGate(.init(gate: gate, setsClasses: setsClasses))
     }
     @inlinable package static func answerStep(execution: Temporal.WorkflowExecution? = nil, activityID: String = "", pauseID: UInt64 = 0, answer: StepAnswer = .unspecified, result: [UInt8] = [], identity: String = "") -> Self {
         .answerStep(.init(execution: execution, activityID: activityID, pauseID: pauseID, answer: answer, result: result, identity: identity))

@@ -28,6 +28,7 @@ typedef struct Raftoral__Engine__HoldRun Raftoral__Engine__HoldRun;
 typedef struct Raftoral__Engine__ReleaseRun Raftoral__Engine__ReleaseRun;
 typedef struct Raftoral__Engine__DiscardRun Raftoral__Engine__DiscardRun;
 typedef struct Raftoral__Engine__Gate Raftoral__Engine__Gate;
+typedef struct Raftoral__Engine__GateClass Raftoral__Engine__GateClass;
 typedef struct Raftoral__Engine__SetGate Raftoral__Engine__SetGate;
 
 
@@ -223,10 +224,14 @@ struct  Raftoral__Engine__ImportContent
   ProtobufCBinaryData state;
   ProtobufCBinaryData history;
   ProtobufCBinaryData source_description;
+  /*
+   * of a call of an object: that of its key when the call was read
+   */
+  char *state_version;
 };
 #define RAFTORAL__ENGINE__IMPORT_CONTENT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__import_content__descriptor) \
-    , {0,NULL}, {0,NULL}, {0,NULL} }
+    , {0,NULL}, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__Engine__MarkRun
@@ -318,20 +323,38 @@ struct  Raftoral__Engine__Gate
   Raftoral__Engine__GateState state;
   size_t n_open_types;
   char **open_types;
+  /*
+   * from protocol level 10 on
+   */
+  size_t n_closed_classes;
+  Raftoral__Engine__GateClass **closed_classes;
 };
 #define RAFTORAL__ENGINE__GATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__gate__descriptor) \
-    , 0, RAFTORAL__ENGINE__GATE_STATE__GATE_STATE_OPEN, 0,NULL }
+    , 0, RAFTORAL__ENGINE__GATE_STATE__GATE_STATE_OPEN, 0,NULL, 0,NULL }
+
+
+struct  Raftoral__Engine__GateClass
+{
+  ProtobufCMessage base;
+  char *name;
+  char *holder;
+  int64_t revision;
+};
+#define RAFTORAL__ENGINE__GATE_CLASS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__gate_class__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__Engine__SetGate
 {
   ProtobufCMessage base;
   Raftoral__Engine__Gate *gate;
+  protobuf_c_boolean sets_classes;
 };
 #define RAFTORAL__ENGINE__SET_GATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__set_gate__descriptor) \
-    , NULL }
+    , NULL, 0 }
 
 
 /* Raftoral__Engine__ImportJournal methods */
@@ -562,6 +585,25 @@ Raftoral__Engine__Gate *
 void   raftoral__engine__gate__free_unpacked
                      (Raftoral__Engine__Gate *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__GateClass methods */
+void   raftoral__engine__gate_class__init
+                     (Raftoral__Engine__GateClass         *message);
+size_t raftoral__engine__gate_class__get_packed_size
+                     (const Raftoral__Engine__GateClass   *message);
+size_t raftoral__engine__gate_class__pack
+                     (const Raftoral__Engine__GateClass   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__gate_class__pack_to_buffer
+                     (const Raftoral__Engine__GateClass   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__GateClass *
+       raftoral__engine__gate_class__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__gate_class__free_unpacked
+                     (Raftoral__Engine__GateClass *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SetGate methods */
 void   raftoral__engine__set_gate__init
                      (Raftoral__Engine__SetGate         *message);
@@ -619,6 +661,9 @@ typedef void (*Raftoral__Engine__DiscardRun_Closure)
 typedef void (*Raftoral__Engine__Gate_Closure)
                  (const Raftoral__Engine__Gate *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__GateClass_Closure)
+                 (const Raftoral__Engine__GateClass *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__SetGate_Closure)
                  (const Raftoral__Engine__SetGate *message,
                   void *closure_data);
@@ -643,6 +688,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__hold_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__release_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__discard_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__gate__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__gate_class__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__set_gate__descriptor;
 
 PROTOBUF_C__END_DECLS

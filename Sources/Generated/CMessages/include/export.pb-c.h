@@ -18,6 +18,7 @@ PROTOBUF_C__BEGIN_DECLS
 
 typedef struct Raftoral__ExportRunsRequest Raftoral__ExportRunsRequest;
 typedef struct Raftoral__ExportRunsResponse Raftoral__ExportRunsResponse;
+typedef struct Raftoral__ExportedClass Raftoral__ExportedClass;
 typedef struct Raftoral__ExportPosition Raftoral__ExportPosition;
 typedef struct Raftoral__HoldRunRequest Raftoral__HoldRunRequest;
 typedef struct Raftoral__HoldRunResponse Raftoral__HoldRunResponse;
@@ -64,10 +65,21 @@ struct  Raftoral__ExportRunsRequest
   char *query;
   Raftoral__ExportScope scope;
   ProtobufCBinaryData page_token;
+  /*
+   * A query selects a key with all its calls if the class as WorkflowType and the object's id as WorkflowId suffice to meet it.
+   */
+  /*
+   * false: the states and calls of objects are in `omitted`
+   */
+  protobuf_c_boolean takes_objects;
+  /*
+   * each shard answers with its `classes` instead of runs
+   */
+  protobuf_c_boolean lists_classes;
 };
 #define RAFTORAL__EXPORT_RUNS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__export_runs_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__EXPORT_SCOPE__EXPORT_SCOPE_UNSPECIFIED, {0,NULL} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__EXPORT_SCOPE__EXPORT_SCOPE_UNSPECIFIED, {0,NULL}, 0, 0 }
 
 
 struct  Raftoral__ExportRunsResponse
@@ -96,10 +108,33 @@ struct  Raftoral__ExportRunsResponse
    * only from a backup: the part of the namespace that this file has
    */
   uint64_t hash_range;
+  /*
+   * the namespace can have objects
+   */
+  protobuf_c_boolean has_objects;
+  size_t n_classes;
+  Raftoral__ExportedClass **classes;
 };
 #define RAFTORAL__EXPORT_RUNS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__export_runs_response__descriptor) \
-    , 0,NULL, {0,NULL}, 0, 0,NULL, 0, 0 }
+    , 0,NULL, {0,NULL}, 0, 0,NULL, 0, 0, 0, 0,NULL }
+
+
+/*
+ * A class that has states or calls.
+ */
+struct  Raftoral__ExportedClass
+{
+  ProtobufCMessage base;
+  char *name;
+  /*
+   * the query selects all its keys, also future ones
+   */
+  protobuf_c_boolean is_selected;
+};
+#define RAFTORAL__EXPORTED_CLASS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__exported_class__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -124,10 +159,14 @@ struct  Raftoral__ExportPosition
    * that `after` had when it was described
    */
   int64_t event_count;
+  /*
+   * while `last` is 0: the id of the last state that was looked at
+   */
+  char *after_state;
 };
 #define RAFTORAL__EXPORT_POSITION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__export_position__descriptor) \
-    , 0, 0, 0, 0 }
+    , 0, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__HoldRunRequest
@@ -306,6 +345,25 @@ Raftoral__ExportRunsResponse *
                       const uint8_t       *data);
 void   raftoral__export_runs_response__free_unpacked
                      (Raftoral__ExportRunsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__ExportedClass methods */
+void   raftoral__exported_class__init
+                     (Raftoral__ExportedClass         *message);
+size_t raftoral__exported_class__get_packed_size
+                     (const Raftoral__ExportedClass   *message);
+size_t raftoral__exported_class__pack
+                     (const Raftoral__ExportedClass   *message,
+                      uint8_t             *out);
+size_t raftoral__exported_class__pack_to_buffer
+                     (const Raftoral__ExportedClass   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ExportedClass *
+       raftoral__exported_class__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__exported_class__free_unpacked
+                     (Raftoral__ExportedClass *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__ExportPosition methods */
 void   raftoral__export_position__init
@@ -505,6 +563,9 @@ typedef void (*Raftoral__ExportRunsRequest_Closure)
 typedef void (*Raftoral__ExportRunsResponse_Closure)
                  (const Raftoral__ExportRunsResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__ExportedClass_Closure)
+                 (const Raftoral__ExportedClass *message,
+                  void *closure_data);
 typedef void (*Raftoral__ExportPosition_Closure)
                  (const Raftoral__ExportPosition *message,
                   void *closure_data);
@@ -613,6 +674,7 @@ void raftoral__shard_transfer_service__sync_import(ProtobufCService *service,
 extern const ProtobufCEnumDescriptor    raftoral__export_scope__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__export_runs_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__export_runs_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__exported_class__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__export_position__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__hold_run_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__hold_run_response__descriptor;

@@ -16,8 +16,10 @@ PROTOBUF_C__BEGIN_DECLS
 
 
 typedef struct Raftoral__TransferredRun Raftoral__TransferredRun;
+typedef struct Raftoral__TransferredObject Raftoral__TransferredObject;
 typedef struct Raftoral__ImportRecord Raftoral__ImportRecord;
 typedef struct Raftoral__NamespaceGate Raftoral__NamespaceGate;
+typedef struct Raftoral__ClosedClass Raftoral__ClosedClass;
 typedef struct Raftoral__SetGateRequest Raftoral__SetGateRequest;
 typedef struct Raftoral__ImportNote Raftoral__ImportNote;
 typedef struct Raftoral__BeginImportRequest Raftoral__BeginImportRequest;
@@ -43,6 +45,17 @@ typedef struct Raftoral__ImportSettingResponse Raftoral__ImportSettingResponse;
 
 /* --- enums --- */
 
+typedef enum _Raftoral__KeyRole {
+  RAFTORAL__KEY_ROLE__KEY_ROLE_UNSPECIFIED = 0,
+  RAFTORAL__KEY_ROLE__KEY_ROLE_STATE = 1,
+  RAFTORAL__KEY_ROLE__KEY_ROLE_DELAYED_CALL = 2,
+  RAFTORAL__KEY_ROLE__KEY_ROLE_WAITING_CALL = 3,
+  /*
+   * it holds the key, or has held it
+   */
+  RAFTORAL__KEY_ROLE__KEY_ROLE_GRANTED_CALL = 4
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__KEY_ROLE)
+} Raftoral__KeyRole;
 typedef enum _Raftoral__HoldStage {
   RAFTORAL__HOLD_STAGE__HOLD_STAGE_UNSPECIFIED = 0,
   /*
@@ -168,10 +181,50 @@ struct  Raftoral__TransferredRun
    * of a run that the move holds: when the hold began
    */
   int64_t held_milliseconds;
+  /*
+   * none: an ordinary workflow, whatever its id
+   */
+  Raftoral__TransferredObject *object;
+  /*
+   * temporal.api.common.v1.Payloads. A state has this instead of a history and a description
+   */
+  ProtobufCBinaryData object_state;
 };
 #define RAFTORAL__TRANSFERRED_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__transferred_run__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, RAFTORAL__HOLD_STAGE__HOLD_STAGE_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, RAFTORAL__HOLD_STAGE__HOLD_STAGE_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, 0, NULL, {0,NULL} }
+
+
+/*
+ * What no history says about the state of an object, or about a call. A state has the id of its object, and is held like a running run.
+ * It has to arrive before the calls of its key.
+ */
+struct  Raftoral__TransferredObject
+{
+  ProtobufCMessage base;
+  Raftoral__KeyRole role;
+  /*
+   * of the key when this run was read; empty: it had no state
+   */
+  char *state_version;
+  /*
+   * of a state
+   */
+  int64_t changed_milliseconds;
+  /*
+   * these two order the calls that wait for a key
+   */
+  int64_t place_milliseconds;
+  int64_t place_sequence;
+  /*
+   * the ids of the workflows that await an open call besides its parent
+   */
+  size_t n_joiners;
+  char **joiners;
+};
+#define RAFTORAL__TRANSFERRED_OBJECT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__transferred_object__descriptor) \
+    , RAFTORAL__KEY_ROLE__KEY_ROLE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL }
 
 
 struct  Raftoral__ImportRecord
@@ -230,10 +283,36 @@ struct  Raftoral__NamespaceGate
    */
   size_t n_open_types;
   char **open_types;
+  /*
+   * whatever the closure is
+   */
+  size_t n_closed_classes;
+  Raftoral__ClosedClass **closed_classes;
 };
 #define RAFTORAL__NAMESPACE_GATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__namespace_gate__descriptor) \
-    , 0, RAFTORAL__CLOSURE__CLOSURE_OPEN, 0,NULL }
+    , 0, RAFTORAL__CLOSURE__CLOSURE_OPEN, 0,NULL, 0,NULL }
+
+
+/*
+ * The objects of this class live in another cluster. New calls and reads get UNAVAILABLE.
+ */
+struct  Raftoral__ClosedClass
+{
+  ProtobufCMessage base;
+  char *name;
+  /*
+   * the move whose undo opens it again; empty: none
+   */
+  char *holder;
+  /*
+   * of the gate before that move closed it
+   */
+  int64_t revision;
+};
+#define RAFTORAL__CLOSED_CLASS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__closed_class__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__SetGateRequest
@@ -241,10 +320,14 @@ struct  Raftoral__SetGateRequest
   ProtobufCMessage base;
   char *namespace_;
   Raftoral__NamespaceGate *gate;
+  /*
+   * false: the closed classes stay as they are
+   */
+  protobuf_c_boolean sets_classes;
 };
 #define RAFTORAL__SET_GATE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__set_gate_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL }
+    , (char *)protobuf_c_empty_string, NULL, 0 }
 
 
 /*
@@ -615,6 +698,25 @@ Raftoral__TransferredRun *
 void   raftoral__transferred_run__free_unpacked
                      (Raftoral__TransferredRun *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__TransferredObject methods */
+void   raftoral__transferred_object__init
+                     (Raftoral__TransferredObject         *message);
+size_t raftoral__transferred_object__get_packed_size
+                     (const Raftoral__TransferredObject   *message);
+size_t raftoral__transferred_object__pack
+                     (const Raftoral__TransferredObject   *message,
+                      uint8_t             *out);
+size_t raftoral__transferred_object__pack_to_buffer
+                     (const Raftoral__TransferredObject   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__TransferredObject *
+       raftoral__transferred_object__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__transferred_object__free_unpacked
+                     (Raftoral__TransferredObject *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__ImportRecord methods */
 void   raftoral__import_record__init
                      (Raftoral__ImportRecord         *message);
@@ -652,6 +754,25 @@ Raftoral__NamespaceGate *
                       const uint8_t       *data);
 void   raftoral__namespace_gate__free_unpacked
                      (Raftoral__NamespaceGate *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__ClosedClass methods */
+void   raftoral__closed_class__init
+                     (Raftoral__ClosedClass         *message);
+size_t raftoral__closed_class__get_packed_size
+                     (const Raftoral__ClosedClass   *message);
+size_t raftoral__closed_class__pack
+                     (const Raftoral__ClosedClass   *message,
+                      uint8_t             *out);
+size_t raftoral__closed_class__pack_to_buffer
+                     (const Raftoral__ClosedClass   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ClosedClass *
+       raftoral__closed_class__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__closed_class__free_unpacked
+                     (Raftoral__ClosedClass *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__SetGateRequest methods */
 void   raftoral__set_gate_request__init
@@ -1057,11 +1178,17 @@ void   raftoral__import_setting_response__free_unpacked
 typedef void (*Raftoral__TransferredRun_Closure)
                  (const Raftoral__TransferredRun *message,
                   void *closure_data);
+typedef void (*Raftoral__TransferredObject_Closure)
+                 (const Raftoral__TransferredObject *message,
+                  void *closure_data);
 typedef void (*Raftoral__ImportRecord_Closure)
                  (const Raftoral__ImportRecord *message,
                   void *closure_data);
 typedef void (*Raftoral__NamespaceGate_Closure)
                  (const Raftoral__NamespaceGate *message,
+                  void *closure_data);
+typedef void (*Raftoral__ClosedClass_Closure)
+                 (const Raftoral__ClosedClass *message,
                   void *closure_data);
 typedef void (*Raftoral__SetGateRequest_Closure)
                  (const Raftoral__SetGateRequest *message,
@@ -1261,13 +1388,16 @@ void raftoral__import_service__import_version_queue(ProtobufCService *service,
 
 /* --- descriptors --- */
 
+extern const ProtobufCEnumDescriptor    raftoral__key_role__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__hold_stage__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__import_phase__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__closure__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__import_outcome__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__transferred_object__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__import_record__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__namespace_gate__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__closed_class__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__set_gate_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__import_note__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__begin_import_request__descriptor;

@@ -56,8 +56,15 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} workflows of {{ $labels.type }} in {{ $labels.namespace }} are in a deadlock behind a limit"
+          summary: "{{ $value }} workflows of {{ $labels.type }} in {{ $labels.namespace }} are in a deadlock"
           runbook: docs/operating/monitoring.md#raftoraldeadlock
+      - alert: RaftoralKeysBlocked
+        expr: sum by (job, namespace, type) (raftoral_problems{reason="KeyBlocked"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} keys of {{ $labels.type }} in {{ $labels.namespace }} are blocked"
+          runbook: docs/operating/monitoring.md#raftoralkeysblocked
       - alert: RaftoralRunsFail
         expr: sum by (job, namespace, type) (raftoral_problems{reason="RunsFail"}) > 0
         for: 1m

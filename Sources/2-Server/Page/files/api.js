@@ -6,6 +6,7 @@ export const Code = { invalid: 3, deadline: 4, notFound: 5, denied: 7, unavailab
 /** The methods that are not of Temporal's workflow service. */
 export const SERVICES = /** @type {const} */ ({
   "raftoral.DiagnosisService": ["GetOverview", "GetWaits", "ListQueues", "ResendCallbacks", "GetFailures", "SearchWorkflows"],
+  "raftoral.ObjectService": ["ListObjects", "DescribeObject"],
   "raftoral.RepairService": ["PlanRepair", "RepairRun", "PlanBatchRepair", "StartBatchRepair", "StartBatchPause", "SelectBatchRuns",
     "PlanCopy", "StartBatchReset", "DismissFailure", "StartBatchDismissal"],
   "raftoral.SignInService": ["GetSignIn", "BeginSignIn", "FinishSignIn", "SignOut"],

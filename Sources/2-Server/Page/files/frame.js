@@ -5,8 +5,8 @@ import { button, menu } from "./parts.js";
 import { href, isDown, route, shared } from "./visit.js";
 
 export const TABS = {
-  overview: "Overview", workflows: "Workflows", activities: "Activities", schedules: "Schedules", batches: "Batch jobs",
-  queues: "Queues", deployments: "Deployments", endpoints: "Endpoints", namespace: "Namespace", cluster: "Cluster",
+  overview: "Overview", workflows: "Workflows", objects: "Objects", activities: "Activities", schedules: "Schedules",
+  batches: "Batch jobs", queues: "Queues", deployments: "Deployments", endpoints: "Endpoints", namespace: "Namespace", cluster: "Cluster",
 };
 /** The tabs of the views that have none of their own. */
 const PARENTS = new Map([["run", "workflows"], ["operations", "endpoints"]]);

@@ -24,6 +24,7 @@ const views = new Map(Object.entries({ overview, workflows, cluster }));
 /** @type {Map<string, () => Promise<View>>} */
 const LOADERS = new Map(Object.entries({
   run: async () => (await import("./run.js")).run,
+  objects: async () => (await import("./objects.js")).objects,
   activities: async () => (await import("./activities.js")).activities,
   operations: async () => (await import("./operations.js")).operations,
   schedules: async () => (await import("./schedules.js")).schedules,
@@ -162,7 +163,7 @@ const showKeys = () => showDialog(() => h("div", h("h2", { id: "dialog-title" },
   facts({
     "/": "Find a workflow",
     "j, k": "Next and previous row; Enter opens it",
-    "g, then a letter": "Go to the tab that begins with that letter: g w opens Workflows",
+    "g, then a letter": "Go to the first tab that begins with that letter: g w opens Workflows",
     Escape: "Close a dialog",
   }), h("div.buttons", button("Close", closeDialog))));
 

@@ -14,7 +14,7 @@ const RECENT_FAILURE_MILLISECONDS = 3600000;
 /** @type {Record<string, string>} */
 const WAITS = {
   queued: "in a queue", "workflow task": "in their code", activity: "for an activity", paused: "for a paused activity",
-  operation: "for an operation",
+  operation: "for an operation", key: "for a key",
   child: "for a child", timer: "for a timer", "delayed start": "for their start", signal: "for a signal", "workflow paused": "paused",
 };
 

@@ -92,10 +92,10 @@ export const fieldsText = (fields = {}) =>
 
 /**
  * Indents JSON that is too long for a line.
- * @param {string} text
+ * @param {string} text @param {string} advice for a text that is too long to show
  */
-export function pretty(text) {
-  if (text.length > SHOWN_CHARACTER_COUNT_MAX) return `${clip(text, SHOWN_CHARACTER_COUNT_MAX)}\nDownload the history to see the rest.`;
+export function pretty(text, advice = "Download the history to see the rest.") {
+  if (text.length > SHOWN_CHARACTER_COUNT_MAX) return `${clip(text, SHOWN_CHARACTER_COUNT_MAX)}\n${advice}`;
   if (text.length <= 60 || !/^[[{]/.test(text)) return text;
   let depth = 0;
   const line = () => `\n${"  ".repeat(Math.max(0, Math.min(depth, 20)))}`;

@@ -12,7 +12,7 @@ import { href, isDown, route, runHref, shared } from "./visit.js";
  */
 const SUBJECTS = {
   "callback fails": "callback", "callback lost": "callback", "schedule stopped": "schedule", "runs fail": "failed run",
-  "near limit": "workflow", terminated: "terminated workflow", quota: "namespace", import: "import",
+  "near limit": "workflow", terminated: "terminated workflow", quota: "namespace", import: "import", "key blocked": "blocked key",
 };
 
 /** @param {string} verb @param {Problem} problem @param {boolean} dismisses */
@@ -75,6 +75,7 @@ export function remedies(problem) {
   if (reason === "WAIT_REASON_ACTIVITY_FAILS" && cause !== "not begun") {
     return [batch("Retry now"), batch("Pause"), batch("Change options")];
   }
+  if (reason === "WAIT_REASON_KEY_BLOCKED") return see("See busy keys", "objects", { class: problem.workflowTypes?.[0] ?? "", busy: "1" });
   if (reason === "WAIT_REASON_QUOTA") return see("See quotas", "namespace");
   if (/OPERATION|HANDLER/.test(reason)) return see("See endpoints", "endpoints");
   return reason !== "WAIT_REASON_WORKFLOW_TASK_FAILS" && taskQueue && see("See queue", "queues", { name: taskQueue });

@@ -5,6 +5,7 @@ import { FUNCTION_QUEUE } from "./api.js";
 import { actionButton } from "./dialog.js";
 import { h } from "./dom.js";
 import { count, duration, int, moment, now, quote, words } from "./format.js";
+import { calledObject, objectHref } from "./object-ids.js";
 import { button, dotted, explanation, id, link, menu, name, runState, when } from "./parts.js";
 import { failureText } from "./payloads.js";
 import { adviceToPause } from "./problems.js";
@@ -87,7 +88,9 @@ function relatives(state) {
   const first = attributesOf(state.history.events[0] ?? {});
   /** @param {string} label @param {string | undefined} runId */
   const other = (label, runId) => runId && runId !== execution?.runId && link(runHref({ ...execution, runId }), label);
+  const object = calledObject(execution?.workflowId, state.info.type?.name);
   return [
+    object && ["call of the key ", id(object.key, objectHref(object))],
     parentExecution &&
       ["child of ", id(parentExecution.workflowId, runHref({ ...parentExecution, namespace: first.parentWorkflowNamespace }))],
     int(first.attempt) > 1 && `attempt ${first.attempt}`,

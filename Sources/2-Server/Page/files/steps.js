@@ -6,6 +6,8 @@ import { causes, fieldsText, payloadValue, withoutTicket } from "./payloads.js";
 const SWIFT_TIMER = /^(within\/)?\d+(?:-\d+)+\/(.+)$/s;
 /** What the SDKs record for their own replays (docs/internals/formats.md). */
 const BOOKKEEPING = /^raftoral\/(seen|wait|value|wake)$/;
+/** The signal that brings the state of an object to its call, and the marker with the new state. */
+const OBJECT_STATE = "raftoral/state";
 /** @type {Record<string, Tone>} */
 const ENDS = {
   COMPLETED: "done", FIRED: "done", SIGNALED: "done", CONTINUED_AS_NEW: "done", FAILED: "failed", TIMED_OUT: "failed",
@@ -55,6 +57,9 @@ function markerStep({ markerName = "", details = {}, failure }, before) {
     return { ...outcome, kind: kind.replace("_", " "), name: key.join("/"), ...(kind === "step" && { start: before }),
       attempt: Number(payloadValue(details.place.payloads?.[0])?.attempt) };
   }
+  if (markerName === OBJECT_STATE) {
+    return { kind: "object", name: "new state", ...(details.state?.payloads ? { result: details.state } : { note: "cleared" }) };
+  }
   const patch = payloadValue(details["patch-data"]?.payloads?.[0])?.id;
   if (typeof patch === "string") return { kind: "patch", name: patch };
   if (!/local_?activity/i.test(markerName)) return { ...outcome, kind: "marker", name: markerName };
@@ -88,6 +93,9 @@ function begin(type, a, before) {
     case "REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION_INITIATED":
       return { kind: "sent cancel", tone: "open", name: a.workflowExecution?.workflowId, execution: a.workflowExecution };
     case "WORKFLOW_EXECUTION_SIGNALED":
+      if (a.signalName === OBJECT_STATE && a.identity === "history-service") {
+        return { kind: "object", name: "got the key", ...(a.input?.payloads ? { input: a.input } : { note: "no state" }) };
+      }
       return { kind: "signal", tone: "message", name: a.signalName, input: a.input, caller: a.identity };
     case "WORKFLOW_EXECUTION_UPDATE_ADMITTED":
     case "WORKFLOW_EXECUTION_UPDATE_ACCEPTED": {

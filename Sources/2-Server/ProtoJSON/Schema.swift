@@ -99,7 +99,7 @@ package final class MessageType: @unchecked Sendable {
             case "google.protobuf.Duration": .duration
             case "google.protobuf.FieldMask": .fieldMask
             case "google.protobuf.Any": .any
-            case "temporal.api.common.v1.Payload": .payload
+            case "temporal.api.common.v1.Payload", "raftoral.ObjectValue": .payload
             case "temporal.api.common.v1.Payloads": .payloads
             case _ where name.hasPrefix("google.protobuf.") && fields.map(\.name) == ["value"]: .wrapper
             default:

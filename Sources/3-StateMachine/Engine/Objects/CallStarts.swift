@@ -24,6 +24,9 @@ extension ObjectKeys {
             throw .invalid("a call of object '\(objectID)' cannot have \(option): start it without")
         }
         guard let last else {
+            if start.parent == nil, let reason = engine.scope.limitConflict(of: start.request) {
+                throw .precondition(reason)
+            }
             if start.parent == nil { try requireRoom(for: objectID) }
             return nil
         }

@@ -98,6 +98,9 @@ extension WorkerCommands {
                 }
             case .startChildWorkflowExecutionCommandAttributes(let child):
                 if let problem = run.children.problem(in: child, openCount: childCount) { return problem }
+                if let reason = run.namespace?.limitConflict(of: child.request) {
+                    return CommandProblem(.badStartChildExecutionAttributes, reason)
+                }
                 childCount += 1
                 addedByteCount += child.request.byteCount
             case .signalExternalWorkflowExecutionCommandAttributes(let signal):

@@ -90,16 +90,23 @@ package struct QueueCalls: FeatureCalls {
     }
 
     func setLimit(_ call: any ServiceCall, _ request: SetLimitRequest) {
-        guard call.accept(unless: request.limit.problem) else { return }
-        let command = request.limit.command(removes: request.removes)
-        workflows.changeSettings(.configureQueue(command), in: request.namespaceName, for: call)
+        change(request.limit, removes: request.removes, in: request.namespaceName, for: call)
     }
 
     func createLimit(_ call: any ServiceCall, _ request: CreateLimitRequest) {
-        guard call.accept(unless: request.limit.problem) else { return }
-        var command = request.limit.command(removes: false)
-        command.onlyCreates = true
-        workflows.changeSettings(.configureQueue(command), in: request.namespaceName, for: call)
+        change(request.limit, onlyCreates: true, in: request.namespaceName, for: call)
+    }
+
+    private func change(
+        _ limit: RunningLimit, removes: Bool = false, onlyCreates: Bool = false, in name: String,
+        for call: any ServiceCall
+    ) {
+        guard call.accept(unless: limit.problem) else { return }
+        var command = limit.command(removes: removes)
+        command.onlyCreates = onlyCreates
+        let propose = { workflows.changeSettings(.configureQueue(command), in: name, for: call) }
+        if removes { return propose() }
+        ObjectCalls(workflows: workflows).refuseLimit(ifClass: limit.type, in: name, for: call, else: propose)
     }
 
     func createRate(_ call: any ServiceCall, _ request: CreateRateRequest) {

@@ -134,7 +134,7 @@ extension WorkflowClient {
         -> Request.Answer
     {
         guard let caller = self as? any MethodCaller else {
-            throw .call(GRPCStatus(code: .unimplemented, message: "\(Self.self) cannot manage schedules"))
+            throw .call(GRPCStatus(code: .unimplemented, message: "\(Self.self) cannot manage schedules or objects"))
         }
         return try await caller.callMethod(request, kind: kind)
     }

@@ -72,7 +72,7 @@ struct RaftoralCommand: NamedCommand {
         sections: [
             "Workflow": [
                 StatusCommand.self, WorkflowCommand.self, StepCommand.self, ActivityCommand.self, ScheduleCommand.self,
-                BatchCommand.self,
+                ObjectCommand.self, BatchCommand.self,
                 OperationCommand.self, WebhookCommand.self, VariableCommand.self, UICommand.self,
             ],
             "Worker and namespace": [

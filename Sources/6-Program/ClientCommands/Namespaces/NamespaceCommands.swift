@@ -220,18 +220,19 @@ package struct NamespaceCommand: NamedCommand {
 
     struct Delete: ClientCommand {
         static let info = CommandInfo(
-            name: "delete", summary: "Delete a namespace with all its workflows, including the running ones.")
+            name: "delete", summary: "Delete a namespace with its objects and all workflows, also running ones.")
 
         @Include var options: ClientOptions
         @Include var target: Name
         @Option(help: "The namespace's id, if a recovery has left two with this name.") var id: String?
-        @Flag("--yes -y", help: "Confirm the deletion. Only a backup brings the workflows back.") var yes =
+        @Flag("--yes -y", help: "Confirm the deletion. Only a backup brings anything back.") var yes =
             false
 
         func validate() throws {
             guard !yes else { return }
             throw UsageError(
-                "This deletes all workflows of the namespace, also running ones. Confirm it with --yes.")
+                "This deletes all workflows of the namespace, also running ones, and the states of its objects. Confirm it with --yes."
+            )
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {

@@ -23,6 +23,10 @@ struct NamespaceLimitOptions: ArgumentGroup {
     var maxUpdates: Int64?
     @Option(help: NamespaceLimit.openUpdates.help, transform: NamespaceLimit.openUpdates.argument)
     var maxOpenUpdates: Int64?
+    @Option(help: NamespaceLimit.keyBacklog.help, transform: NamespaceLimit.keyBacklog.argument)
+    var maxKeyBacklog: Int64?
+    @Option(help: NamespaceLimit.callRetention.help, transform: NamespaceLimit.callRetention.argument)
+    var callRetention: Int64?
 
     /// The values by the names that the API has.
     var values: [String: Int64] {
@@ -30,6 +34,7 @@ struct NamespaceLimitOptions: ArgumentGroup {
             (.callsPerSecond, maxCallsPerSecond), (.running, maxRunning), (.storedBytes, maxStoredBytes),
             (.payloadBytes, maxPayloadBytes), (.historyEvents, maxHistoryEvents), (.historyBytes, maxHistoryBytes),
             (.signals, maxSignals), (.updates, maxUpdates), (.openUpdates, maxOpenUpdates),
+            (.keyBacklog, maxKeyBacklog), (.callRetention, callRetention),
         ]
         return given.reduce(into: [:]) { $0[$1.0.rawValue] = $1.1 }
     }
@@ -47,19 +52,35 @@ extension NamespaceLimit {
         case .signals: "signals to a run"
         case .updates: "updates of a run"
         case .openUpdates: "open updates of a run"
+        case .keyBacklog: "waiting calls of an object"
+        case .callRetention: "retention of ended calls"
         }
     }
 
-    private var choices: String { "\(boundsText), or \(isQuota ? "none" : "default (\(text(defaultValue)))")" }
+    fileprivate func shown(_ value: Int64) -> String {
+        self == .callRetention ? TimeSpan(seconds: value).description : text(value)
+    }
+
+    private var choices: String {
+        "from \(shown(bounds.lowerBound)) to \(shown(bounds.upperBound)), or \(isQuota ? "none" : "default (\(shown(defaultValue)))")"
+    }
 
     fileprivate var help: Help {
-        Help(
+        if self == .callRetention {
+            return .duration("How long an ended call of an object keeps its id in use: \(choices).")
+        }
+        return Help(
             "The \(isQuota ? "quota" : "limit") for \(subject): \(choices).", valueName: countsBytes ? "size" : "n")
     }
 
     /// The number 0 is refused, because it could mean both nothing and everything.
     fileprivate func argument(_ text: String) throws -> Int64 {
         if text == "default" || isQuota && text == "none" { return 0 }
+        if self == .callRetention {
+            let seconds = try TimeSpan.argument(text).seconds
+            guard bounds.contains(seconds) else { throw UsageError("write a duration \(choices)") }
+            return seconds
+        }
         let value = countsBytes ? ByteSize.parse(text).flatMap { Int64(exactly: $0.rounded()) } : Int64(text)
         guard let value, bounds.contains(value) else {
             throw UsageError("write \(countsBytes ? "a size" : "a whole number") \(choices)")
@@ -80,7 +101,7 @@ struct NamespaceUsageView: Encodable {
     func show() {
         let used: [NamespaceLimit: Int64] = [.running: running, .storedBytes: storedBytes]
         let rows: [[String]] = NamespaceLimit.allCases.map {
-            [$0.subject, used[$0].map($0.text) ?? "", limits[$0.rawValue].map($0.text) ?? "none"]
+            [$0.subject, used[$0].map($0.text) ?? "", limits[$0.rawValue].map($0.shown) ?? "none"]
         }
         Console.out("")
         Console.table(["RESOURCE", "USED", "LIMIT"], rows)

@@ -1,0 +1,177 @@
+import FoundationEssentials
+import RaftoralArguments
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralTemporalMessages
+
+/// `raftoral object …`
+package struct ObjectCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "object", summary: "List, read, call and delete objects.",
+        details:
+            "An object is durable state for one key. Each call is a workflow, so 'raftoral workflow' shows or ends it.",
+        subcommands: [List.self, Read.self, Describe.self, Call.self, Delete.self])
+
+    struct Target: ArgumentGroup {
+        @Argument(help: Help("The object's class.", valueName: "class")) var objectClass: String
+        @Argument(help: "The object's key.") var key: String
+        @Include var scope: NamespaceOption
+
+        var id: ObjectID { ObjectID(className: objectClass, key: key) }
+        var title: String { "\(objectClass) '\(key)'" }
+
+        func validate() throws {
+            if let problem = id.problem { throw UsageError("No such object can exist: \(problem).") }
+        }
+
+        func read(_ client: ClusterClient) async throws(ClientFailure) -> ReadObjectResponse {
+            let stored = try await client.call(
+                ReadObjectRequest(namespace: scope.name, objectClass: objectClass, key: key))
+            guard stored.state != nil else {
+                throw ClientFailure(
+                    "\(title) has no state. 'raftoral object list' shows the keys that have one.", .notFound)
+            }
+            return stored
+        }
+    }
+
+    struct List: ClientCommand {
+        static let info = CommandInfo(name: "list", summary: "List the keys that have a state, or open calls.")
+
+        @Argument(help: Help("Only the objects of this class.", valueName: "class")) var objectClass: String?
+        @Option(help: "Only the keys that begin with this text. It needs a class.") var prefix: String = ""
+        @Flag(help: "List the keys that have open calls, with or without a state.") var busy = false
+        @Option(help: "The maximum number of keys.") var limit: Int = 100
+        @Option(help: Help("Continue an earlier list.", valueName: "token")) var page: String = ""
+        @Include var scope: NamespaceOption
+        @Include var options: ClientOptions
+
+        func validate() throws {
+            if !prefix.isEmpty, objectClass == nil { throw UsageError("--prefix needs a class.") }
+            if limit < 1 { throw UsageError("--limit must be at least 1.") }
+        }
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            var view = ObjectListView(objects: [], nextPage: page)
+            repeat {
+                let answer = try await client.call(
+                    ListObjectsRequest(
+                        namespace: scope.name, objectClass: objectClass ?? "", keyPrefix: prefix, onlyBusy: busy,
+                        pageSize: UInt32(clamping: limit - view.objects.count), pageToken: view.nextPage))
+                view.objects += answer.objects.map { ObjectListView.Entry($0) }
+                view.nextPage = answer.nextPageToken
+            } while !view.nextPage.isEmpty && view.objects.count < limit
+            if options.output == .json { Console.json(view) } else { view.show() }
+        }
+    }
+
+    struct Read: ClientCommand {
+        static let info = CommandInfo(
+            name: "read", summary: "Print the stored state of an object.",
+            details: "It needs no worker, and waits for no call.")
+
+        @Include var target: Target
+        @Include var options: ClientOptions
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let view = ObjectView(target.id, stored: try await target.read(client))
+            if options.output == .json { Console.json(view) } else { Console.data(Array((view.state ?? "").utf8)) }
+        }
+    }
+
+    struct Describe: ClientCommand {
+        static let info = CommandInfo(
+            name: "describe", summary: "Show a state, the call that holds its key, and those that wait.")
+
+        @Include var target: Target
+        @Include var options: ClientOptions
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let answer = try await client.call(
+                DescribeObjectRequest(namespace: target.scope.name, objectClass: target.objectClass, key: target.key))
+            let view = ObjectView(target.id, described: answer)
+            if options.output == .json {
+                Console.json(view)
+            } else {
+                view.show(as: target.title, in: target.scope.name)
+            }
+        }
+    }
+
+    struct Call: ClientCommand {
+        static let info = CommandInfo(
+            name: "call", summary: "Call a method of an object, and print its result.",
+            details: "Example: raftoral object call Account ada add --task-queue bank --input 5 --id pay-7")
+
+        @Include var target: Target
+        @Argument(help: "The method's name.") var method: String
+        @Option(help: "The task queue of the app that defines the class.") var taskQueue: String
+        @Option(help: "The call's id. A repetition returns the first outcome. Without it, one is generated.")
+        var id: String?
+        @Include var arguments: InputOptions
+        @Option(help: .duration("Wait this long before the call asks for its key."), transform: TimeSpan.precise)
+        var delay: TimeSpan?
+        @Flag(help: "Return once the call is stored, and print its workflow id.") var noWait = false
+        @Include var options: ClientOptions
+
+        func validate() throws { if id == "" { throw UsageError("--id is empty: give an id, or omit the flag.") } }
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let namespace = target.scope.name
+            let requestID = UUID().uuidString.lowercased()
+            let workflowID = target.id.workflowID(ofCall: id ?? requestID)
+            let request = Temporal.StartWorkflowExecutionRequest(
+                namespace: namespace, workflowID: workflowID, workflowType: .init(name: target.objectClass),
+                taskQueue: .init(name: taskQueue, kind: .normal),
+                input: try Payload(Temporal.Payload.plain(text: method)).list + arguments.payloads(),
+                identity: "raftoral",
+                requestID: requestID, workflowStartDelay: delay?.duration)
+            // A cluster without objects would start an ordinary workflow. It refuses this read, and says why.
+            _ = try await client.call(
+                ReadObjectRequest(namespace: namespace, objectClass: target.objectClass, key: target.key))
+            let answer: Temporal.StartWorkflowExecutionResponse
+            do throws(ClientFailure) { answer = try await client.write(request) } catch {
+                guard error.exit == .unavailable, error.code != .resourceExhausted, id == nil else { throw error }
+                throw error.adding(
+                    "The call may be stored. Repeat it with --id \(requestID), so that it acts only once.")
+            }
+            if !answer.started { Console.error("! A call with this id exists, so no new one was made.") }
+            guard noWait else {
+                return try await client.printResult(of: workflowID, run: nil, in: target.scope.namespace)
+            }
+            client.report(
+                StartedCallView(workflowID: workflowID, runUUID: answer.runID, started: answer.started),
+                "▶ \(workflowID), run \(answer.runID)")
+        }
+    }
+
+    struct Delete: ClientCommand {
+        static let info = CommandInfo(
+            name: "delete", summary: "Delete the state of an object whose key is free.",
+            details:
+                "Its next call gets the initial state. Delayed calls still run, and the ids of ended calls stay in use."
+        )
+
+        @Include var target: Target
+        @Option(help: Help("Delete only this version of the state, from 'object describe'.", valueName: "version"))
+        var ifVersion: String?
+        @Flag("--yes -y", help: "Confirm the deletion. Only a backup brings the state back.") var yes = false
+        @Include var options: ClientOptions
+
+        func validate() throws {
+            if !yes { throw UsageError("This deletes the state of the object permanently. Confirm it with --yes.") }
+        }
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let stored = try await target.read(client)
+            let version = ifVersion ?? stored.version
+            try await client.write(
+                DeleteObjectRequest(
+                    namespace: target.scope.name, objectClass: target.objectClass, key: target.key, version: version))
+            client.report(
+                ["objectClass": target.objectClass, "key": target.key, "version": version],
+                "✓ the state of \(target.title) is deleted")
+        }
+    }
+}

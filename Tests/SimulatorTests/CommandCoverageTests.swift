@@ -115,6 +115,16 @@ final class CommandCoverageTests: XCTestCase {
             6 4500 signal c current withdraw
             """)
         _ = run(outage, "outage")
+        // The end of a caller frees a key, in an entry that has not read the next call.
+        var objects = SimulationOptions(seed: 1)
+        objects.plan = try Plan(
+            """
+            nodes 1 shards 1 archive false
+            1 0 startCaller k freshID addLater awaited flanked
+            2 200 endCall k latestCaller byTermination
+            3 2000 deleteObject k
+            """)
+        _ = run(objects, "objects")
         var removal = SimulationOptions(seed: 1)
         removal.plan = try Plan(
             """

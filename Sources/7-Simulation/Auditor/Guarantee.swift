@@ -103,6 +103,13 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
     package static let archiveKeepsItsSpan = Rule(.restorable, "the archive prunes only what is old")
     package static let updatesFailAlone = Rule(.noPoison, "an update that breaks its task fails alone")
     package static let callsAreAnswered = Rule(.noPoison, "a call gets an answer that the API documents")
+    package static let callsReadPredecessors = Rule(.durable, "a call of an object has read its predecessor's state")
+    package static let objectsAreLinearizable = Rule(.durable, "a read of an object has its last stored state")
+    package static let oneCallHoldsKey = Rule(.once, "one call at a time holds the key of an object")
+    package static let failedCallsStoreNothing = Rule(.history, "only a completed call changes an object")
+    package static let callsKeepOrder = Rule(.messages, "the calls of an object keep their order")
+    package static let keysAreFreed = Rule(.progress, "the calls of objects end, free their keys and expire")
+    package static let callsFailForCauses = Rule(.noSurprises, "a call of an object fails only for a cause")
 }
 
 /// A rule that did not hold.

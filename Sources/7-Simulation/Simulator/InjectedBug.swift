@@ -116,6 +116,7 @@ public struct InjectedBug: Sendable {
 
     public static let all: [InjectedBug] = [
         ofNodes, ofCommands, ofOperations, ofFailovers, ofFounding, ofGroups, ofGroupFailovers, ofShards, ofPlans,
+        ofObjects,
     ].flatMap { $0 }
 
     private static let ofNodes: [InjectedBug] = [

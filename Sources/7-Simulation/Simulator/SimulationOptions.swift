@@ -131,6 +131,8 @@ public struct SimulatedBugs: OptionSet, Sendable, Hashable {
     public static let lyingDisk = SimulatedBugs(rawValue: 1 << 0)
     /// A node does not know that its state comes from a backup.
     public static let forgetsRestores = SimulatedBugs(rawValue: 1 << 1)
+    /// Each call of an object has a hash of its own.
+    static let scattersCalls = SimulatedBugs(rawValue: 1 << 2)
 }
 
 /// How rough the world is. Every class of faults gets another weight from each seed, some none at all, so that each meets

@@ -148,6 +148,9 @@ struct SimulatorCommand: ProgramCommand {
         if let name = features.split(separator: ",").first(where: { Feature(rawValue: String($0)) == nil }) {
             throw UsageError("there is no feature '\(name)'")
         }
+        if chosenFeatures.contains(.objects), let trouble = chosenFeatures.first(where: \.isOfBadDays) {
+            throw UsageError("the plans of '\(trouble)' have no objects: leave out one of the two")
+        }
         if let plan {
             guard let text = planText else { throw UsageError("cannot read \(plan): give a text file in UTF-8") }
             do { _ = try Plan(text) } catch { throw UsageError("\(plan) is no plan: \(error)") }
@@ -187,6 +190,9 @@ struct SimulatorCommand: ProgramCommand {
 
     // MARK: - Seeds
 
+    private var chosenFeatures: [Feature] {
+        features.split(separator: ",").compactMap { Feature(rawValue: String($0)) }
+    }
     private var planText: String? { plan.flatMap { try? String(contentsOfFile: $0, encoding: .utf8) } }
     private var givenPlan: Plan? { planText.flatMap { try? Plan($0) } }
 
@@ -204,8 +210,7 @@ struct SimulatorCommand: ProgramCommand {
         if events { options.traceSink = { say($0) } }
         options.plan = givenPlan
         if plan == nil, audited ?? (!features.isEmpty || !choosesOtherWork && seed % 4 != 0) {
-            let chosen = features.split(separator: ",").compactMap { Feature(rawValue: String($0)) }
-            options.drawPlan(features: chosen.isEmpty ? nil : Set(chosen), groups: shards ?? groups)
+            options.drawPlan(features: chosenFeatures.isEmpty ? nil : Set(chosenFeatures), groups: shards ?? groups)
         }
         for text in inject.split(separator: ",") { Self.bug(named: text)?.add(to: &options) }
         if options.plan != nil { return options }

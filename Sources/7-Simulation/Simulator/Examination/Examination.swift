@@ -32,6 +32,7 @@ final class Examination {
         clients = Clients(outside, cluster.network)
         workers = Workers(outside, cluster.network)
         app = plan.hasApp ? App(outside, cluster.network) : nil
+        if plan.hasObjects { clients.objects = ObjectApp(clients, plan) }
         if plan.hasRoughFaults { app?.rules.workerAbsentUntil = .max }
         // A load balancer leaves out the machines that stay down.
         outside.addresses = { [unowned self] in
@@ -56,7 +57,9 @@ final class Examination {
     var hasFailed: Bool { cluster.checker.violation != nil || isStopped }
 
     func run() -> SimulationOutcome {
-        let phases = [begin, work, checkLastingFaults, heal, settleApp, audit, checkArchive, checkNodes]
+        StableHash.scattersCalls = options.bugs.contains(.scattersCalls)
+        defer { StableHash.scattersCalls = false }
+        let phases = [begin, work, checkLastingFaults, heal, settleApp, audit, auditObjects, checkArchive, checkNodes]
         for phase in phases where !hasFailed { phase() }
         return finish()
     }
@@ -76,6 +79,7 @@ final class Examination {
             perform { await self.clients.caller.send(Temporal.CreateNexusEndpointRequest(spec: endpoint)) }
         }
         if let app { perform { [self] in await app.begin(shardCount: plan.shardCount, clients.caller) } }
+        if let objects = clients.objects { perform { await objects.begin() } }
         watchPruning()
         workers.begin(for: plan)
     }
@@ -149,6 +153,16 @@ final class Examination {
             if self.plan.has("sample") { await ListSurvey(self.clients).check() }
             self.cluster.statistics.executionsStarted = runs.count
             self.cluster.statistics.executionsEnded = runs.count { !$0.isOpen }
+        }
+    }
+
+    private func auditObjects() {
+        guard let objects = clients.objects else { return }
+        perform {
+            let runs = await ObjectSettlement(objects).settle()
+            self.runs += runs
+            self.cluster.statistics.executionsStarted += runs.count
+            self.cluster.statistics.executionsEnded += runs.count { !$0.isOpen }
         }
     }
 

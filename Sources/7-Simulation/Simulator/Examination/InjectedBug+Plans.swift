@@ -169,7 +169,7 @@ extension InjectedBug {
         },
     ]
 
-    private static func planBug(
+    static func planBug(
         _ name: String, _ rule: some CustomStringConvertible, _ features: Set<Feature>, hasGroups: Bool? = nil,
         from: UInt64 = 1,
         _ inject: @escaping @Sendable (inout SimulationOptions) -> Void

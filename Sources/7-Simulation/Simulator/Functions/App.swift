@@ -37,13 +37,7 @@ final class App {
     }
 
     func begin(shardCount: Int, _ caller: Caller) async {
-        let groups = (1...shardCount).map { "\($0)" }.joined(separator: ",")
-        let request = Temporal.RegisterNamespaceRequest(
-            namespace: FunctionCode.namespace, workflowExecutionRetentionPeriod: .init(seconds: 86_400),
-            data: shardCount > 1 ? [namespaceGroupKey: groups] : [:])
-        await caller.send(request, patience: 60)
-        // By then all nodes and the archive have the namespace.
-        await caller.sleep(milliseconds: 1_500)
+        await caller.register(FunctionCode.namespace, shardCount: shardCount)
         worker.begin()
     }
 

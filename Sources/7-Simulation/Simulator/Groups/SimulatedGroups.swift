@@ -178,11 +178,13 @@ final class SimulatedGroups {
             groupID: source, namespaces: names, nodeIDs: new.nodeIDs, requestID: new.requestID, halves: halves)
     }
 
-    /// Asks once to move or to halve a shard of `default`. Returns false if the cluster has planned no split.
+    /// Asks once to move or to halve a shard of `default`, and that of the objects. Returns false if the cluster has planned no split.
     func splitDefault(halves: Bool) -> Bool {
         guard freeSpares.count >= profile.nodeCount else { return false }
         let count = membership.groups.count
-        ask(splitting([defaultNamespace], of: anyOwner(), halves: halves))
+        let source = anyOwner()
+        let others = truth.namespaces(of: source).filter { $0 == ObjectCode.namespace }
+        ask(splitting([defaultNamespace] + others, of: source, halves: halves))
         return simulation.pass(.seconds(1)) { membership.groups.count > count }
     }
 

@@ -8,13 +8,15 @@ package enum Feature: String, CaseIterable, Sendable {
     case functions, absentApps, slowDisks, hungDisks, bootClocks, restarts, switches, lostSites, lostGroups
     /// Has plans of its own.
     case drills
+    /// `ObjectPlanner` adds its steps to those of the others.
+    case objects
 
     /// `BadDayPlanner` draws the plans that have any of these.
     static let ofBadDays: [Feature] = [
         .functions, .absentApps, .slowDisks, .hungDisks, .bootClocks, .restarts, .switches, .lostSites, .lostGroups,
     ]
 
-    var isOfBadDays: Bool { Self.ofBadDays.contains(self) }
+    package var isOfBadDays: Bool { Self.ofBadDays.contains(self) }
 
     /// Whether it concerns all casts of a plan. Each cast draws the others for itself.
     var isOfCluster: Bool {
@@ -30,7 +32,7 @@ package enum Feature: String, CaseIterable, Sendable {
         !isOfCluster
             && ![
                 .workflows, .options, .exercises, .standalone, .variables, .limits, .batches, .repetitions, .namespaces,
-                .races,
+                .races, .objects,
             ].contains(
                 self)
     }

@@ -27,9 +27,11 @@ struct Planner {
         if chosen.map({ $0 == [.drills] }) ?? kind.chance(perMille: drillsPerMille) {
             return Drill.plan(seed: seed, shards: shards)
         }
-        var planner = Planner(random: SimulatedWorld(seed: seed).random("plan"), chosen)
+        var objects = ObjectPlanner(seed: seed, features: chosen)
+        var planner = Planner(random: SimulatedWorld(seed: seed).random("plan"), objects.drawOtherFeatures())
         planner.drawCluster(shards)
         planner.drawSteps()
+        objects.addSteps(to: &planner.plan)
         return planner.plan
     }
 
@@ -39,7 +41,8 @@ struct Planner {
         let share = random.pick(shares) ?? 0
         let drawn = Feature.allCases.filter {
             chosen?.contains($0)
-                ?? ($0.isOfCluster == ofCluster && !$0.isOfBadDays && $0 != .drills && random.chance(perMille: share))
+                ?? ($0.isOfCluster == ofCluster && !$0.isOfBadDays && ![.drills, .objects].contains($0)
+                    && random.chance(perMille: share))
         }
         return Set((drawn + drawn.flatMap(\.needs) + [.workflows]).filter { $0.isOfCluster == ofCluster })
     }

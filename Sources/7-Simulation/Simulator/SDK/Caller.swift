@@ -1,5 +1,7 @@
 import RaftoralAuditor
 import RaftoralBase
+import RaftoralMessages
+import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport
@@ -109,10 +111,22 @@ final class Caller {
         return current
     }
 
+    func register(_ namespace: String, shardCount: Int) async {
+        let groups = (1...shardCount).map { "\($0)" }.joined(separator: ",")
+        let request = Temporal.RegisterNamespaceRequest(
+            namespace: namespace, workflowExecutionRetentionPeriod: .init(seconds: 86_400),
+            data: shardCount > 1 ? [namespaceGroupKey: groups] : [:])
+        await send(request, patience: 60)
+        // By then all nodes and the archive have the namespace.
+        await sleep(milliseconds: 1_500)
+    }
+
     /// Returns nil if the run does not exist, or the cluster does not answer.
-    func history(of execution: Temporal.WorkflowExecution, from token: [UInt8] = []) async -> [Temporal.HistoryEvent]? {
+    func history(
+        of execution: Temporal.WorkflowExecution, in namespace: String = defaultNamespace, from token: [UInt8] = []
+    ) async -> [Temporal.HistoryEvent]? {
         var request = Temporal.GetWorkflowExecutionHistoryRequest(
-            namespace: defaultNamespace, execution: execution, nextPageToken: token)
+            namespace: namespace, execution: execution, nextPageToken: token)
         var events: [Temporal.HistoryEvent] = []
         repeat {
             guard let page = try? await send(request).get() else { return nil }

@@ -11,6 +11,8 @@ final class Clients {
     let machine: ClientMachine
     /// Exercises ask it how the cluster fares.
     weak var examination: Examination?
+    /// Nil unless the plan has steps for it.
+    var objects: ObjectApp?
     /// The operator runs one export or import at a time for each cast, and one import for all.
     var transferring: Set<Cast> = []
     var isImporting = false

@@ -1,0 +1,30 @@
+import RaftoralAuditor
+@_spi(Injected) import RaftoralCluster
+
+extension InjectedBug {
+    static let ofObjects: [InjectedBug] = [
+        objectBug("a failed call stores its state", .failedCallsStoreNothing, from: 3) {
+            $0.nodeBugs = .storesStatesAtOnce
+        },
+        objectBug("a reset call overwrites later states", .callsReadPredecessors) {
+            $0.nodeBugs = .ignoresStateVersions
+            $0.plan = try? Plan(
+                """
+                nodes 1 shards 1 archive false
+                1 0 callObject k freshID balk queued
+                2 100 callObject k freshID add queued
+                4 1000 resetCall k anyID toLastTask
+                """)
+        },
+        objectBug("two calls hold one key", .oneCallHoldsKey) { $0.nodeBugs = .sharesKeys },
+        planBug("objects: a call is not in the shard of its key", GroupChecker.freezeRule, [.objects, .splits]) {
+            $0.bugs = .scattersCalls
+        },
+    ]
+
+    private static func objectBug(
+        _ name: String, _ rule: Rule, from: UInt64 = 1, _ inject: @escaping @Sendable (inout SimulationOptions) -> Void
+    ) -> InjectedBug {
+        planBug("objects: \(name)", rule, [.objects, .proposalFaults], from: from, inject)
+    }
+}

@@ -1,0 +1,166 @@
+import RaftoralAuditor
+import RaftoralBase
+import RaftoralMessages
+import RaftoralOperatorMessages
+import RaftoralTemporalMessages
+
+/// What clients and operators do to objects. The first argument of a step is the key.
+struct ObjectStep {
+    private static let key = Parameter.word(ObjectCode.keys)
+    private static let method = Parameter.word(["add", "addSlowly"] + ObjectCode.Method.allCases.map(\.rawValue))
+    private static let id = Parameter.word(["freshID", "freshID", "freshID", "freshID", "latestID", "anyID"])
+    private static let manner = Parameter.word(["queued", "queued", "eager", "eager", "postponed", "impatient"])
+    private static let style = Parameter.word(["awaited"] + ObjectCode.Style.allCases.map(\.rawValue))
+    private static let target = Parameter.word(["holder", "latestID", "anyID", "latestCaller", "anyCaller"])
+
+    static let actions: [Action] = [
+        action("callObject", weight: 12, [key, id, method, manner]) { await $0.call() },
+        action("startCaller", weight: 6, [key, id, method, style, .word(["lone", "flanked"])]) {
+            await $0.startCaller()
+        },
+        action("endCall", weight: 3, [key, target, .word(["byTermination", "byCancellation", "byDeletion"])]) {
+            await $0.end()
+        },
+        action("resetCall", weight: 3, [key, target, .word(["toLastTask", "toFirstTask", "byRepair"])]) {
+            await $0.reset()
+        },
+        action("readObject", weight: 6, [key, .word(["byRead", "byRead", "byDescription", "byList"])]) {
+            await $0.read()
+        },
+        action("deleteObject", weight: 1, [key]) { await $0.delete() },
+    ]
+
+    private static func action(
+        _ name: String, weight: Int, _ parameters: [Parameter], _ body: @escaping @Sendable (ObjectStep) async -> Void
+    ) -> Action {
+        Action.client(name, .objects, weight: weight, parameters) { clients, step in
+            if let app = clients.objects { await body(ObjectStep(app: app, step: step)) }
+        }
+    }
+
+    let app: ObjectApp
+    let step: Plan.Step
+
+    private var caller: Caller { app.clients.caller(of: step) }
+
+    private var earlierID: String? {
+        guard let known = (step[1].hasSuffix("Caller") ? app.callerIDs : app.callIDs)[step[0]] else { return nil }
+        return step[1].hasPrefix("latest") ? known.last : known[step.number % known.count]
+    }
+
+    private func newID(_ suffix: String = "") -> String {
+        let id = ObjectCode.object(step[0]).workflowID(ofCall: step.tag + suffix)
+        app.callIDs[step[0], default: []].append(id)
+        return id
+    }
+
+    private func chooseID() -> String { (step[1] == "freshID" ? nil : earlierID) ?? newID() }
+
+    private func request(_ id: String, type: String, input: String) -> Temporal.StartWorkflowExecutionRequest {
+        .init(
+            namespace: ObjectCode.namespace, workflowID: id, workflowType: .init(name: type),
+            taskQueue: ObjectCode.queue, input: Temporal.payloads(text: input),
+            workflowTaskTimeout: WorkflowCode.taskTimeout, requestID: step.tag)
+    }
+
+    private func call() async {
+        let delay = step[3] == "postponed" ? ObjectCode.delayMilliseconds : 0
+        var start = request(chooseID(), type: ObjectCode.className, input: "\(step[2]) \(delay)")
+        start.requestEagerExecution = step[3] == "eager"
+        if delay > 0 { start.workflowStartDelay = .init(milliseconds: delay) }
+        if step[3] == "impatient" { start.workflowExecutionTimeout = .init(milliseconds: 200) }
+        let answers = app.answers
+        switch await caller.send(start, patience: 5) {
+        case .success(let response):
+            answers.starts[response.runID] = start.workflowID
+            if let task = response.eagerWorkflowTask { await app.worker.take(task) }
+            guard step[2] == "balk", step.number % 2 == 0 else { return }
+            // A random reset seldom meets a failed call while its key is free.
+            await caller.sleep(milliseconds: 1_500)
+            await reset(.init(workflowID: start.workflowID, runID: response.runID), toFirstTask: step.number % 4 == 0)
+        case .failure(let status):
+            guard [.alreadyExists, .invalidArgument].contains(status.code) else { return }
+            app.clients.auditor.report(.callsFailForCauses, "\(step.tag) cannot call \(start.workflowID): \(status)")
+        }
+    }
+
+    private func startCaller() async {
+        var calls = "\(step[3]) \(chooseID()) \(step[2])"
+        if step[4] == "flanked" { calls = "started \(newID("a")) add \(calls) started \(newID("z")) add" }
+        var start = request("caller-\(step.tag)", type: "caller", input: calls)
+        start.workflowIDReusePolicy = .rejectDuplicate
+        app.callerIDs[step[0], default: []].append(start.workflowID)
+        await app.clients.write(start, step)
+    }
+
+    private func findTarget() async -> Temporal.WorkflowExecution? {
+        if step[1] == "holder" {
+            let holder = await app.read(step[0], isDescribed: true, by: caller)?.holder
+            return holder.map { .init(workflowID: $0.workflowID, runID: $0.runUUID) }
+        }
+        guard let id = earlierID else { return nil }
+        let request = Temporal.DescribeWorkflowExecutionRequest(
+            namespace: ObjectCode.namespace, execution: .init(workflowID: id))
+        return await app.clients.read(request, step)?.workflowExecutionInfo?.execution
+    }
+
+    private func end() async {
+        guard let run = await findTarget() else { return }
+        let namespace = ObjectCode.namespace
+        switch step[2] {
+        case "byCancellation":
+            await app.clients.write(
+                Temporal.RequestCancelWorkflowExecutionRequest(namespace: namespace, workflowExecution: run), step)
+        // The other plans keep all evidence.
+        case "byDeletion" where app.notes.mayLoseCalls && !step[1].hasSuffix("Caller"):
+            app.notes.doomedCallIDs.insert(run.workflowID)
+            await app.clients.write(
+                Temporal.DeleteWorkflowExecutionRequest(namespace: namespace, workflowExecution: run), step)
+        default:
+            await app.clients.write(
+                Temporal.TerminateWorkflowExecutionRequest(
+                    namespace: namespace, workflowExecution: run, reason: step.tag), step)
+        }
+    }
+
+    private func reset() async {
+        guard let run = await findTarget() else { return }
+        if step[2] == "byRepair" {
+            let request = RepairRunRequest(
+                namespace: ObjectCode.namespace, workflowID: run.workflowID, run: run.runID, reason: step.tag,
+                requestID: step.tag)
+            await app.clients.write(request, step)
+            return
+        }
+        await reset(run, toFirstTask: step[2] == "toFirstTask")
+    }
+
+    private func reset(_ run: Temporal.WorkflowExecution, toFirstTask: Bool) async {
+        let points = await app.read(run)?.events.filter { $0.eventType == .workflowTaskCompleted }
+        guard let point = toFirstTask ? points?.first : points?.last else { return }
+        let request = Temporal.ResetWorkflowExecutionRequest(
+            namespace: ObjectCode.namespace, workflowExecution: run, reason: step.tag,
+            workflowTaskFinishEventID: point.eventID, requestID: step.tag)
+        await app.clients.write(request, step)
+    }
+
+    private func read() async {
+        if step[1] == "byList" {
+            guard let keys = await app.list(onlyBusy: step.number % 2 == 0),
+                keys != ObjectCode.keys.sorted().filter({ keys.contains($0) })
+            else { return }
+            return app.clients.auditor.report(.listsFollowFilter, "\(step.tag) has listed the objects \(keys)")
+        }
+        _ = await app.read(step[0], isDescribed: step[1] == "byDescription", by: caller)
+    }
+
+    private func delete() async {
+        let answers = app.answers
+        guard let version = await app.read(step[0], isDescribed: false, by: caller)?.stored?.version, !version.isEmpty
+        else { return }
+        app.notes.doomedVersions.insert(version)
+        let request = DeleteObjectRequest(
+            namespace: ObjectCode.namespace, objectClass: ObjectCode.className, key: step[0], version: version)
+        if await app.clients.write(request, step) != nil { answers.deletionTimes[version] = app.outside.now }
+    }
+}

@@ -99,7 +99,7 @@ final class ListedStore {
                 RunWriter(database, indexes: [AttributeIndex.self]), RunWriter.Budget(runCount: 10_000)
             )
             for run in unwritten { try writer.write(run) }
-            _ = try writer.deleteRuns(of: 0, endedBefore: expiry, &budget)
+            _ = try writer.deleteRuns(of: 0, endedIn: 0..<expiry, &budget)
             try writer.finish()
         }
         if let sql { batch.execute(sql) }

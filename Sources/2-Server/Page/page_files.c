@@ -139,6 +139,14 @@ static const uint8_t file_namespace_js[] = {
 #embed "files/namespace.js"
 };
 
+static const uint8_t file_object_ids_js[] = {
+#embed "files/object-ids.js"
+};
+
+static const uint8_t file_objects_js[] = {
+#embed "files/objects.js"
+};
+
 static const uint8_t file_operations_js[] = {
 #embed "files/operations.js"
 };
@@ -286,6 +294,8 @@ static const raftoral_page_file files[] = {
     {"main.js", file_main_js, sizeof file_main_js},
     {"missing-run.js", file_missing_run_js, sizeof file_missing_run_js},
     {"namespace.js", file_namespace_js, sizeof file_namespace_js},
+    {"object-ids.js", file_object_ids_js, sizeof file_object_ids_js},
+    {"objects.js", file_objects_js, sizeof file_objects_js},
     {"operations.js", file_operations_js, sizeof file_operations_js},
     {"overview.js", file_overview_js, sizeof file_overview_js},
     {"parts.js", file_parts_js, sizeof file_parts_js},

@@ -121,6 +121,7 @@ public final class ExecutionMachine {
             remembered.byteCount += run.byteCount - before
             if run.isCountedAsClosed {
                 remembered.endedByteCount += run.byteCount - before
+                namespaces.didChange(ended: run)
             } else if !run.isRunning {
                 didClose(run, &change)
             }
@@ -290,10 +291,12 @@ public final class ExecutionMachine {
 
     /// When the leader has to propose that a run advances.
     public var nextDeadlineMilliseconds: Int64? {
-        let cached = deadlines.first(namespace(awaiting:))
+        let cached = firstCachedDeadline
         guard let uncached = firstUncachedDeadline else { return cached?.milliseconds }
         return min(uncached, cached ?? uncached).milliseconds
     }
+
+    var firstCachedDeadline: Deadline? { deadlines.first(namespace(awaiting:)) }
 
     /// Runs in memory with something that is due. They stay due until a command has advanced them.
     public func dueRuns(at milliseconds: Int64, limit: Int) -> [LogIndex] {

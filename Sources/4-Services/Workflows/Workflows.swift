@@ -334,8 +334,10 @@ package final class Workflows: GroupService {
     }
 
     /// Until time brings something to a workflow; 0: it has. Nil: time alone brings nothing.
-    package var millisecondsToNextDeadline: Int64? {
-        let times = [engine.nextDeadlineMilliseconds] + timedJobs.map { $0.nextDueMilliseconds }
+    package var millisecondsToNextDeadline: Int64? { millisecondsToNextJob(or: engine.nextDeadlineMilliseconds) }
+
+    private func millisecondsToNextJob(or deadline: Int64?) -> Int64? {
+        let times = [deadline] + timedJobs.map { $0.nextDueMilliseconds }
         return times.compactMap { $0 }.min().map { max(0, $0 - group.milliseconds) }
     }
 
@@ -353,7 +355,9 @@ package final class Workflows: GroupService {
 
     /// Includes the waits of Swift workflows between attempts. Nil: time alone brings nothing.
     package func timeToNextDeadline(by clock: WorkflowClock) -> Nanoseconds? {
-        let next = millisecondsToNextDeadline.map { Nanoseconds.milliseconds(min(UInt64($0), UInt64.max / 1_000_000)) }
+        let next = millisecondsToNextJob(or: engine.objects.nextAwaitedMilliseconds).map {
+            Nanoseconds.milliseconds(min(UInt64($0), UInt64.max / 1_000_000))
+        }
         return [next, clock.timeToNextDeadline].compactMap { $0 }.min()
     }
 

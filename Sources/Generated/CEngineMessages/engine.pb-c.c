@@ -4048,6 +4048,51 @@ void   raftoral__engine__object_call__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__object_call__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__made_calls__init
+                     (Raftoral__Engine__MadeCalls         *message)
+{
+  static const Raftoral__Engine__MadeCalls init_value = RAFTORAL__ENGINE__MADE_CALLS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__made_calls__get_packed_size
+                     (const Raftoral__Engine__MadeCalls *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__made_calls__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__made_calls__pack
+                     (const Raftoral__Engine__MadeCalls *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__made_calls__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__made_calls__pack_to_buffer
+                     (const Raftoral__Engine__MadeCalls *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__made_calls__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__MadeCalls *
+       raftoral__engine__made_calls__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__MadeCalls *)
+     protobuf_c_message_unpack (&raftoral__engine__made_calls__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__made_calls__free_unpacked
+                     (Raftoral__Engine__MadeCalls *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__made_calls__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__stored_object__init
                      (Raftoral__Engine__StoredObject         *message)
 {
@@ -12556,7 +12601,7 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_execution__last_child_r
   (ProtobufCMessageInit) raftoral__engine__reset_execution__last_child_runs_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_descriptors[8] =
 {
   {
     "run_id",
@@ -12642,6 +12687,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "repeats_calls",
+    600,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ResetExecution, repeats_calls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__reset_execution__field_indices_by_name[] = {
   2,   /* field[2] = forgotten */
@@ -12649,13 +12706,15 @@ static const unsigned raftoral__engine__reset_execution__field_indices_by_name[]
   4,   /* field[4] = next_run_id */
   3,   /* field[3] = piece_byte_count */
   6,   /* field[6] = repair */
+  7,   /* field[7] = repeats_calls */
   1,   /* field[1] = request */
   0,   /* field[0] = run_id */
 };
-static const ProtobufCIntRange raftoral__engine__reset_execution__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__reset_execution__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 600, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
 {
@@ -12665,10 +12724,10 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
   "Raftoral__Engine__ResetExecution",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ResetExecution),
-  7,
+  8,
   raftoral__engine__reset_execution__field_descriptors,
   raftoral__engine__reset_execution__field_indices_by_name,
-  1,  raftoral__engine__reset_execution__number_ranges,
+  2,  raftoral__engine__reset_execution__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__reset_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -14781,7 +14840,7 @@ const ProtobufCMessageDescriptor raftoral__engine__decide_objects__descriptor =
   (ProtobufCMessageInit) raftoral__engine__decide_objects__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__object_call__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__object_call__field_descriptors[9] =
 {
   {
     "object_id",
@@ -14855,6 +14914,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__object_call__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "retained_milliseconds",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ObjectCall, retained_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "review_milliseconds",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ObjectCall, review_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "released_run_id",
+    22,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ObjectCall, released_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__object_call__field_indices_by_name[] = {
   5,   /* field[5] = joiners */
@@ -14863,11 +14958,15 @@ static const unsigned raftoral__engine__object_call__field_indices_by_name[] = {
   2,   /* field[2] = place_milliseconds */
   3,   /* field[3] = place_sequence */
   4,   /* field[4] = read_version */
+  8,   /* field[8] = released_run_id */
+  6,   /* field[6] = retained_milliseconds */
+  7,   /* field[7] = review_milliseconds */
 };
-static const ProtobufCIntRange raftoral__engine__object_call__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__object_call__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 20, 6 },
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__object_call__descriptor =
 {
@@ -14877,11 +14976,127 @@ const ProtobufCMessageDescriptor raftoral__engine__object_call__descriptor =
   "Raftoral__Engine__ObjectCall",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ObjectCall),
-  6,
+  9,
   raftoral__engine__object_call__field_descriptors,
   raftoral__engine__object_call__field_indices_by_name,
-  1,  raftoral__engine__object_call__number_ranges,
+  2,  raftoral__engine__object_call__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__object_call__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__made_calls__field_descriptors[7] =
+{
+  {
+    "last_event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MadeCalls, last_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unkept_event_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MadeCalls, unkept_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_run",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MadeCalls, last_run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retention_milliseconds",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MadeCalls, retention_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "pending_joins",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__MadeCalls, n_pending_joins),
+    offsetof(Raftoral__Engine__MadeCalls, pending_joins),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_other_joins",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MadeCalls, has_other_joins),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_lapsed",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MadeCalls, has_lapsed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__made_calls__field_indices_by_name[] = {
+  6,   /* field[6] = has_lapsed */
+  5,   /* field[5] = has_other_joins */
+  0,   /* field[0] = last_event_id */
+  2,   /* field[2] = last_run */
+  4,   /* field[4] = pending_joins */
+  3,   /* field[3] = retention_milliseconds */
+  1,   /* field[1] = unkept_event_id */
+};
+static const ProtobufCIntRange raftoral__engine__made_calls__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__made_calls__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.MadeCalls",
+  "MadeCalls",
+  "Raftoral__Engine__MadeCalls",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__MadeCalls),
+  7,
+  raftoral__engine__made_calls__field_descriptors,
+  raftoral__engine__made_calls__field_indices_by_name,
+  1,  raftoral__engine__made_calls__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__made_calls__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__stored_object__field_descriptors[3] =
@@ -15333,7 +15548,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[83] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[84] =
 {
   {
     "run_id",
@@ -16331,6 +16546,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "made_calls",
+    610,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, made_calls),
+    &raftoral__engine__made_calls__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -16374,6 +16601,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   48,   /* field[48] = lent_index */
   60,   /* field[60] = limits */
   50,   /* field[50] = lingering_attempts */
+  83,   /* field[83] = made_calls */
   42,   /* field[42] = namespace */
   8,   /* field[8] = next_attempt */
   82,   /* field[82] = object */
@@ -16417,7 +16645,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   79,   /* field[79] = wait_marker_event_id */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[21 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[22 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -16440,7 +16668,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 560, 78 },
   { 580, 80 },
   { 600, 81 },
-  { 0, 83 }
+  { 610, 83 },
+  { 0, 84 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -16450,10 +16679,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  83,
+  84,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  21,  raftoral__engine__execution_state__number_ranges,
+  22,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -17456,7 +17685,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor =
   (ProtobufCMessageInit) raftoral__engine__pending_child__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_descriptors[16] =
 {
   {
     "initiated_event_id",
@@ -17626,13 +17855,39 @@ static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "expiry_question",
+    600,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__OutgoingMessage, content_case),
+    offsetof(Raftoral__Engine__OutgoingMessage, expiry_question),
+    &temporal__api__common__v1__workflow_execution__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "call_notice",
+    601,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__OutgoingMessage, content_case),
+    offsetof(Raftoral__Engine__OutgoingMessage, call_notice),
+    &raftoral__engine__parent_execution__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__outgoing_message__field_indices_by_name[] = {
   9,   /* field[9] = adoption */
+  15,   /* field[15] = call_notice */
   4,   /* field[4] = cancel */
   13,   /* field[13] = child_confirmed */
   5,   /* field[5] = child_end */
   10,   /* field[10] = completion */
+  14,   /* field[14] = expiry_question */
   7,   /* field[7] = function */
   0,   /* field[0] = initiated_event_id */
   8,   /* field[8] = loan */
@@ -17643,14 +17898,15 @@ static const unsigned raftoral__engine__outgoing_message__field_indices_by_name[
   2,   /* field[2] = start_child */
   1,   /* field[1] = user_metadata */
 };
-static const ProtobufCIntRange raftoral__engine__outgoing_message__number_ranges[5 + 1] =
+static const ProtobufCIntRange raftoral__engine__outgoing_message__number_ranges[6 + 1] =
 {
   { 1, 0 },
   { 3, 1 },
   { 80, 10 },
   { 340, 11 },
   { 400, 13 },
-  { 0, 14 }
+  { 600, 14 },
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor =
 {
@@ -17660,10 +17916,10 @@ const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor 
   "Raftoral__Engine__OutgoingMessage",
   "raftoral.engine",
   sizeof(Raftoral__Engine__OutgoingMessage),
-  14,
+  16,
   raftoral__engine__outgoing_message__field_descriptors,
   raftoral__engine__outgoing_message__field_indices_by_name,
-  5,  raftoral__engine__outgoing_message__number_ranges,
+  6,  raftoral__engine__outgoing_message__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__outgoing_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -18080,7 +18336,7 @@ const ProtobufCMessageDescriptor raftoral__engine__awaited_family__descriptor =
   (ProtobufCMessageInit) raftoral__engine__awaited_family__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_descriptors[8] =
 {
   {
     "id",
@@ -18166,23 +18422,37 @@ static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "kept_milliseconds",
+    600,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageAnswer, kept_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__message_answer__field_indices_by_name[] = {
   6,   /* field[6] = followers */
   0,   /* field[0] = id */
   3,   /* field[3] = imported_count */
+  7,   /* field[7] = kept_milliseconds */
   5,   /* field[5] = known_index */
   4,   /* field[4] = order */
   1,   /* field[1] = outcome */
   2,   /* field[2] = run_id */
 };
-static const ProtobufCIntRange raftoral__engine__message_answer__number_ranges[4 + 1] =
+static const ProtobufCIntRange raftoral__engine__message_answer__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 340, 4 },
   { 360, 5 },
   { 400, 6 },
-  { 0, 7 }
+  { 600, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor =
 {
@@ -18192,10 +18462,10 @@ const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor =
   "Raftoral__Engine__MessageAnswer",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MessageAnswer),
-  7,
+  8,
   raftoral__engine__message_answer__field_descriptors,
   raftoral__engine__message_answer__field_indices_by_name,
-  4,  raftoral__engine__message_answer__number_ranges,
+  5,  raftoral__engine__message_answer__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__message_answer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -4574,7 +4574,7 @@ const ProtobufCMessageDescriptor raftoral__plan_repair_request__descriptor =
   (ProtobufCMessageInit) raftoral__plan_repair_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[17] =
+static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[18] =
 {
   {
     "workflow_id",
@@ -4780,6 +4780,18 @@ static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[1
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "repeats_calls",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairPlan, repeats_calls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__repair_plan__field_indices_by_name[] = {
   14,   /* field[14] = advice */
@@ -4794,6 +4806,7 @@ static const unsigned raftoral__repair_plan__field_indices_by_name[] = {
   9,   /* field[9] = needs_repeats */
   2,   /* field[2] = obstacle */
   6,   /* field[6] = repeated_steps */
+  17,   /* field[17] = repeats_calls */
   11,   /* field[11] = risks */
   1,   /* field[1] = run_id */
   3,   /* field[3] = summary */
@@ -4803,7 +4816,7 @@ static const unsigned raftoral__repair_plan__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__repair_plan__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 17 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor raftoral__repair_plan__descriptor =
 {
@@ -4813,7 +4826,7 @@ const ProtobufCMessageDescriptor raftoral__repair_plan__descriptor =
   "Raftoral__RepairPlan",
   "raftoral",
   sizeof(Raftoral__RepairPlan),
-  17,
+  18,
   raftoral__repair_plan__field_descriptors,
   raftoral__repair_plan__field_indices_by_name,
   1,  raftoral__repair_plan__number_ranges,
@@ -5542,7 +5555,7 @@ const ProtobufCMessageDescriptor raftoral__repeated_step__descriptor =
   (ProtobufCMessageInit) raftoral__repeated_step__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__repair_run_request__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__repair_run_request__field_descriptors[13] =
 {
   {
     "namespace",
@@ -5664,11 +5677,50 @@ static const ProtobufCFieldDescriptor raftoral__repair_run_request__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "event_id",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairRunRequest, event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "drops_signals",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairRunRequest, drops_signals),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "drops_updates",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairRunRequest, drops_updates),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__repair_run_request__field_indices_by_name[] = {
   3,   /* field[3] = allows_repeats */
   9,   /* field[9] = confirmed */
   7,   /* field[7] = decides_again */
+  11,   /* field[11] = drops_signals */
+  12,   /* field[12] = drops_updates */
+  10,   /* field[10] = event_id */
   5,   /* field[5] = identity */
   0,   /* field[0] = namespace */
   4,   /* field[4] = reason */
@@ -5680,7 +5732,7 @@ static const unsigned raftoral__repair_run_request__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__repair_run_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raftoral__repair_run_request__descriptor =
 {
@@ -5690,7 +5742,7 @@ const ProtobufCMessageDescriptor raftoral__repair_run_request__descriptor =
   "Raftoral__RepairRunRequest",
   "raftoral",
   sizeof(Raftoral__RepairRunRequest),
-  10,
+  13,
   raftoral__repair_run_request__field_descriptors,
   raftoral__repair_run_request__field_indices_by_name,
   1,  raftoral__repair_run_request__number_ranges,

@@ -89,6 +89,7 @@ package enum AllEngineMessages {
         ActivityTarget.self,
         DecidedStep.self,
         ObjectCall.self,
+        MadeCalls.self,
         StoredObject.self,
         Presence.self,
         HistoryPosition.self,

@@ -3480,8 +3480,10 @@ extension ExecutionCommand {
         public var lastChildRuns: [String: String]
         /// From protocol level 8 on.
         public var repair: Optional<Repair>
+        /// From protocol level 10 on: the new run may repeat expired calls of objects.
+        public var repeatsCalls: Bool
 
-        public init(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = [], pieceByteCount: UInt64 = 0, nextRunID: String = "", lastChildRuns: [String: String] = [:], repair: Repair? = nil) {
+        public init(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = [], pieceByteCount: UInt64 = 0, nextRunID: String = "", lastChildRuns: [String: String] = [:], repair: Repair? = nil, repeatsCalls: Bool = false) {
             self.runID = runID
             self.request = request
             self.forgotten = forgotten
@@ -3489,6 +3491,7 @@ extension ExecutionCommand {
             self.nextRunID = nextRunID
             self.lastChildRuns = lastChildRuns
             self.repair = repair
+            self.repeatsCalls = repeatsCalls
         }
     }
 }
@@ -3505,11 +3508,13 @@ extension ExecutionCommand.Reset: ProtobufMapped {
             pieceByteCount: raw.pointee.piece_byte_count,
             nextRunID: try FieldReader.text(raw.pointee.next_run_id, "raftoral.engine.ResetExecution.next_run_id"),
             lastChildRuns: try FieldReader.map(raw.pointee.n_last_child_runs, raw.pointee.last_child_runs) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.ResetExecution.last_child_runs"), try FieldReader.text(entry.pointee.value, "raftoral.engine.ResetExecution.last_child_runs")) },
-            repair: try FieldReader.message(raw.pointee.repair))
+            repair: try FieldReader.message(raw.pointee.repair),
+            repeatsCalls: raw.pointee.repeats_calls != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.repeatsCalls { writer.varint(600, self.repeatsCalls ? 1 : 0) }
         if let value = self.repair { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
         if !self.lastChildRuns.isEmpty { for (key, element) in FieldWriter.descending(self.lastChildRuns) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(6, since: entry) } }
         if !self.nextRunID.isEmpty { writer.text(5, self.nextRunID) }
@@ -4800,13 +4805,19 @@ public struct ObjectCall: ComparedByEncoding {
         @usableFromInline var placeSequence: Int64
         @usableFromInline var readVersion: String
         @usableFromInline var joiners: [ParentExecution]
-        init(objectID: String, phase: CallPhase, placeMilliseconds: Int64, placeSequence: Int64, readVersion: String, joiners: [ParentExecution]) {
+        @usableFromInline var retainedMilliseconds: Int64
+        @usableFromInline var reviewMilliseconds: Int64
+        @usableFromInline var releasedRunID: String
+        init(objectID: String, phase: CallPhase, placeMilliseconds: Int64, placeSequence: Int64, readVersion: String, joiners: [ParentExecution], retainedMilliseconds: Int64, reviewMilliseconds: Int64, releasedRunID: String) {
             self.objectID = objectID
             self.phase = phase
             self.placeMilliseconds = placeMilliseconds
             self.placeSequence = placeSequence
             self.readVersion = readVersion
             self.joiners = joiners
+            self.retainedMilliseconds = retainedMilliseconds
+            self.reviewMilliseconds = reviewMilliseconds
+            self.releasedRunID = releasedRunID
         }
     }
 
@@ -4838,13 +4849,28 @@ public struct ObjectCall: ComparedByEncoding {
         _read { yield _fields.joiners }
         _modify { _own(); yield &_fields.joiners }
     }
+    /// When its retention began.
+    @inlinable public var retainedMilliseconds: Int64 {
+        _read { yield _fields.retainedMilliseconds }
+        _modify { _own(); yield &_fields.retainedMilliseconds }
+    }
+    /// When it checks next whether it has expired.
+    @inlinable public var reviewMilliseconds: Int64 {
+        _read { yield _fields.reviewMilliseconds }
+        _modify { _own(); yield &_fields.reviewMilliseconds }
+    }
+    /// The run of its parent that no longer keeps it.
+    @inlinable public var releasedRunID: String {
+        _read { yield _fields.releasedRunID }
+        _modify { _own(); yield &_fields.releasedRunID }
+    }
 
-    public init(objectID: String = "", phase: CallPhase = .delayed, placeMilliseconds: Int64 = 0, placeSequence: Int64 = 0, readVersion: String = "", joiners: [ParentExecution] = []) {
-        _fields = Fields(objectID: objectID, phase: phase, placeMilliseconds: placeMilliseconds, placeSequence: placeSequence, readVersion: readVersion, joiners: joiners)
+    public init(objectID: String = "", phase: CallPhase = .delayed, placeMilliseconds: Int64 = 0, placeSequence: Int64 = 0, readVersion: String = "", joiners: [ParentExecution] = [], retainedMilliseconds: Int64 = 0, reviewMilliseconds: Int64 = 0, releasedRunID: String = "") {
+        _fields = Fields(objectID: objectID, phase: phase, placeMilliseconds: placeMilliseconds, placeSequence: placeSequence, readVersion: readVersion, joiners: joiners, retainedMilliseconds: retainedMilliseconds, reviewMilliseconds: reviewMilliseconds, releasedRunID: releasedRunID)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(objectID: _fields.objectID, phase: _fields.phase, placeMilliseconds: _fields.placeMilliseconds, placeSequence: _fields.placeSequence, readVersion: _fields.readVersion, joiners: _fields.joiners) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(objectID: _fields.objectID, phase: _fields.phase, placeMilliseconds: _fields.placeMilliseconds, placeSequence: _fields.placeSequence, readVersion: _fields.readVersion, joiners: _fields.joiners, retainedMilliseconds: _fields.retainedMilliseconds, reviewMilliseconds: _fields.reviewMilliseconds, releasedRunID: _fields.releasedRunID) }
 }
 
 extension ObjectCall: ProtobufMessage {
@@ -4867,17 +4893,125 @@ extension ObjectCall: ProtobufMessage {
             placeMilliseconds: raw.pointee.place_milliseconds,
             placeSequence: raw.pointee.place_sequence,
             readVersion: try FieldReader.text(raw.pointee.read_version, "raftoral.engine.ObjectCall.read_version"),
-            joiners: try FieldReader.list(raw.pointee.n_joiners, raw.pointee.joiners) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ObjectCall.joiners") })
+            joiners: try FieldReader.list(raw.pointee.n_joiners, raw.pointee.joiners) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ObjectCall.joiners") },
+            retainedMilliseconds: raw.pointee.retained_milliseconds,
+            reviewMilliseconds: raw.pointee.review_milliseconds,
+            releasedRunID: try FieldReader.text(raw.pointee.released_run_id, "raftoral.engine.ObjectCall.released_run_id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.releasedRunID.isEmpty { writer.text(22, self.releasedRunID) }
+        if self.reviewMilliseconds != 0 { writer.varint(21, UInt64(truncatingIfNeeded: self.reviewMilliseconds)) }
+        if self.retainedMilliseconds != 0 { writer.varint(20, UInt64(truncatingIfNeeded: self.retainedMilliseconds)) }
         for element in self.joiners.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
         if !self.readVersion.isEmpty { writer.text(5, self.readVersion) }
         if self.placeSequence != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.placeSequence)) }
         if self.placeMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.placeMilliseconds)) }
         if self.phase.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.phase.rawValue)) }
         if !self.objectID.isEmpty { writer.text(1, self.objectID) }
+    }
+}
+
+/// What a run knows of the calls of objects that it and its descendants have made.
+public struct MadeCalls: ComparedByEncoding {
+    @usableFromInline final class Fields: @unchecked Sendable {
+        @usableFromInline var lastEventID: Int64
+        @usableFromInline var unkeptEventID: Int64
+        @usableFromInline var lastRun: LogIndex
+        @usableFromInline var retentionMilliseconds: Int64
+        @usableFromInline var pendingJoins: [Int64]
+        @usableFromInline var hasOtherJoins: Bool
+        @usableFromInline var hasLapsed: Bool
+        init(lastEventID: Int64, unkeptEventID: Int64, lastRun: LogIndex, retentionMilliseconds: Int64, pendingJoins: [Int64], hasOtherJoins: Bool, hasLapsed: Bool) {
+            self.lastEventID = lastEventID
+            self.unkeptEventID = unkeptEventID
+            self.lastRun = lastRun
+            self.retentionMilliseconds = retentionMilliseconds
+            self.pendingJoins = pendingJoins
+            self.hasOtherJoins = hasOtherJoins
+            self.hasLapsed = hasLapsed
+        }
+    }
+
+    @usableFromInline var _fields: Fields
+    /// That has initiated a call.
+    @inlinable public var lastEventID: Int64 {
+        _read { yield _fields.lastEventID }
+        _modify { _own(); yield &_fields.lastEventID }
+    }
+    /// The last one that has initiated a call that may expire, or a child that has made calls.
+    @inlinable public var unkeptEventID: Int64 {
+        _read { yield _fields.unkeptEventID }
+        _modify { _own(); yield &_fields.unkeptEventID }
+    }
+    /// Of its workflow id, among those that have made calls.
+    @inlinable public var lastRun: LogIndex {
+        _read { yield _fields.lastRun }
+        _modify { _own(); yield &_fields.lastRun }
+    }
+    /// Of calls, when the run ended.
+    @inlinable public var retentionMilliseconds: Int64 {
+        _read { yield _fields.retentionMilliseconds }
+        _modify { _own(); yield &_fields.retentionMilliseconds }
+    }
+    /// Hashes of the calls that resets have removed from its history, until it joins them.
+    @inlinable public var pendingJoins: [Int64] {
+        _read { yield _fields.pendingJoins }
+        _modify { _own(); yield &_fields.pendingJoins }
+    }
+    /// There may be further ones.
+    @inlinable public var hasOtherJoins: Bool {
+        _read { yield _fields.hasOtherJoins }
+        _modify { _own(); yield &_fields.hasOtherJoins }
+    }
+    /// The calls from before one of its resets were not kept all the time.
+    @inlinable public var hasLapsed: Bool {
+        _read { yield _fields.hasLapsed }
+        _modify { _own(); yield &_fields.hasLapsed }
+    }
+
+    public init(lastEventID: Int64 = 0, unkeptEventID: Int64 = 0, lastRun: LogIndex = 0, retentionMilliseconds: Int64 = 0, pendingJoins: [Int64] = [], hasOtherJoins: Bool = false, hasLapsed: Bool = false) {
+        _fields = Fields(lastEventID: lastEventID, unkeptEventID: unkeptEventID, lastRun: lastRun, retentionMilliseconds: retentionMilliseconds, pendingJoins: pendingJoins, hasOtherJoins: hasOtherJoins, hasLapsed: hasLapsed)
+    }
+
+    @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(lastEventID: _fields.lastEventID, unkeptEventID: _fields.unkeptEventID, lastRun: _fields.lastRun, retentionMilliseconds: _fields.retentionMilliseconds, pendingJoins: _fields.pendingJoins, hasOtherJoins: _fields.hasOtherJoins, hasLapsed: _fields.hasLapsed) }
+}
+
+extension MadeCalls: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__MadeCalls
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__made_calls__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.MadeCalls" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__made_calls__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            lastEventID: raw.pointee.last_event_id,
+            unkeptEventID: raw.pointee.unkept_event_id,
+            lastRun: try FieldReader.identifier(raw.pointee.last_run, "raftoral.engine.MadeCalls.last_run"),
+            retentionMilliseconds: raw.pointee.retention_milliseconds,
+            pendingJoins: FieldReader.numbers(raw.pointee.n_pending_joins, raw.pointee.pending_joins),
+            hasOtherJoins: raw.pointee.has_other_joins != 0,
+            hasLapsed: raw.pointee.has_lapsed != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.hasLapsed { writer.varint(7, self.hasLapsed ? 1 : 0) }
+        if self.hasOtherJoins { writer.varint(6, self.hasOtherJoins ? 1 : 0) }
+        if !self.pendingJoins.isEmpty { let mark = writer.count; for element in self.pendingJoins.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(5, since: mark) }
+        if self.retentionMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.retentionMilliseconds)) }
+        if self.lastRun.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.lastRun.rawValue)) }
+        if self.unkeptEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.unkeptEventID)) }
+        if self.lastEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.lastEventID)) }
     }
 }
 
@@ -5237,6 +5371,8 @@ public struct ExecutionState: ComparedByEncoding {
     public var decidedStep: Optional<DecidedStep>
     /// Likewise. None: the run is no call of an object.
     public var objectCall: Optional<ObjectCall>
+    /// Likewise.
+    public var madeCalls: Optional<MadeCalls>
     /// The last completions from other groups that its chain has taken.
     public var takenDeliveries: [Int64]
     public var standalone: Optional<Standalone>
@@ -5262,7 +5398,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], sdkFormat: UInt32 = 0, waitMarkerEventID: Int64 = 0, decidedStep: DecidedStep? = nil, objectCall: ObjectCall? = nil, takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], sdkFormat: UInt32 = 0, waitMarkerEventID: Int64 = 0, decidedStep: DecidedStep? = nil, objectCall: ObjectCall? = nil, madeCalls: MadeCalls? = nil, takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -5332,6 +5468,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.waitMarkerEventID = waitMarkerEventID
         self.decidedStep = decidedStep
         self.objectCall = objectCall
+        self.madeCalls = madeCalls
         self.takenDeliveries = takenDeliveries
         self.standalone = standalone
         self.failedActivities = failedActivities
@@ -5451,6 +5588,7 @@ extension ExecutionState: ProtobufMessage {
             waitMarkerEventID: raw.pointee.wait_marker_event_id,
             decidedStep: try FieldReader.message(raw.pointee.decided_step),
             objectCall: try FieldReader.message(raw.pointee.object_call),
+            madeCalls: try FieldReader.message(raw.pointee.made_calls),
             takenDeliveries: FieldReader.numbers(raw.pointee.n_taken_deliveries, raw.pointee.taken_deliveries),
             standalone: try Standalone.load(raw),
             failedActivities: try FieldReader.list(raw.pointee.n_failed_activities, raw.pointee.failed_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.failed_activities") },
@@ -5467,6 +5605,7 @@ extension ExecutionState: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.madeCalls { do { let mark = writer.count; value.write(to: &writer); writer.header(610, since: mark) } }
         switch self.standalone {
         case .object(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(601, since: mark) }
         default: break
@@ -6226,6 +6365,11 @@ extension OutgoingMessage {
         case scheduleReport(ScheduleReport)
         /// The first run of a child whose start is recorded.
         case childConfirmed(Temporal.WorkflowExecution)
+        /// From protocol level 10 on.
+        /// an ended call asks this caller whether it keeps it.
+        case expiryQuestion(Temporal.WorkflowExecution)
+        /// Tells this parent that its child has made a call.
+        case callNotice(ParentExecution)
     }
 }
 
@@ -6253,6 +6397,8 @@ extension OutgoingMessage: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.content {
+        case .callNotice(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(601, since: mark) }
+        case .expiryQuestion(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(600, since: mark) }
         case .childConfirmed(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(400, since: mark) }
         case .scheduleReport(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(341, since: mark) }
         case .scheduleOrder(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(340, since: mark) }
@@ -6289,6 +6435,8 @@ extension OutgoingMessage.Content {
         case 340: .scheduleOrder(try FieldReader.present(raw.pointee.schedule_order, "raftoral.engine.OutgoingMessage.schedule_order"))
         case 341: .scheduleReport(try FieldReader.present(raw.pointee.schedule_report, "raftoral.engine.OutgoingMessage.schedule_report"))
         case 400: .childConfirmed(try FieldReader.present(raw.pointee.child_confirmed, "raftoral.engine.OutgoingMessage.child_confirmed"))
+        case 600: .expiryQuestion(try FieldReader.present(raw.pointee.expiry_question, "raftoral.engine.OutgoingMessage.expiry_question"))
+        case 601: .callNotice(try FieldReader.present(raw.pointee.call_notice, "raftoral.engine.OutgoingMessage.call_notice"))
         default: nil
         }
     }
@@ -6630,8 +6778,10 @@ public struct MessageAnswer: ComparedByEncoding {
     public var followers: [[UInt8]]
     /// Of a loan: the entry that took the slot.
     public var knownIndex: LogIndex
+    /// To an expiry question: for how long the caller keeps the call at least.
+    public var keptMilliseconds: Int64
 
-    public init(id: Int64 = 0, outcome: MessageOutcome = .unspecified, runID: String = "", importedCount: Int32 = 0, order: OrderAnswer? = nil, followers: [[UInt8]] = [], knownIndex: LogIndex = 0) {
+    public init(id: Int64 = 0, outcome: MessageOutcome = .unspecified, runID: String = "", importedCount: Int32 = 0, order: OrderAnswer? = nil, followers: [[UInt8]] = [], knownIndex: LogIndex = 0, keptMilliseconds: Int64 = 0) {
         self.id = id
         self.outcome = outcome
         self.runID = runID
@@ -6639,6 +6789,7 @@ public struct MessageAnswer: ComparedByEncoding {
         self.order = order
         self.followers = followers
         self.knownIndex = knownIndex
+        self.keptMilliseconds = keptMilliseconds
     }
 }
 
@@ -6663,11 +6814,13 @@ extension MessageAnswer: ProtobufMessage {
             importedCount: raw.pointee.imported_count,
             order: try FieldReader.message(raw.pointee.order),
             followers: try FieldReader.list(raw.pointee.n_followers, raw.pointee.followers) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
-            knownIndex: try FieldReader.identifier(raw.pointee.known_index, "raftoral.engine.MessageAnswer.known_index"))
+            knownIndex: try FieldReader.identifier(raw.pointee.known_index, "raftoral.engine.MessageAnswer.known_index"),
+            keptMilliseconds: raw.pointee.kept_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.keptMilliseconds != 0 { writer.varint(600, UInt64(truncatingIfNeeded: self.keptMilliseconds)) }
         for element in self.followers.reversed() { writer.bytes(400, element) }
         if self.knownIndex.rawValue != 0 { writer.varint(360, UInt64(truncatingIfNeeded: self.knownIndex.rawValue)) }
         if let value = self.order { do { let mark = writer.count; value.write(to: &writer); writer.header(340, since: mark) } }

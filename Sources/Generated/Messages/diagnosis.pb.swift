@@ -1129,8 +1129,10 @@ public struct RepairPlan: WireMessage {
     public var cautions: [String]
     /// That may have acted: an operator has failed them, or they precede a continue-as-new; at most 10.
     public var givenUpSteps: [String]
+    /// Expired calls of objects are among the risks, so ResetWorkflowExecution refuses it.
+    public var repeatsCalls: Bool
 
-    public init(workflowID: String = "", runID: String = "", obstacle: String = "", summary: String = "", eventID: Int64 = 0, faultEventID: Int64 = 0, repeatedSteps: [RepeatedStep] = [], keptStepCount: UInt64 = 0, warnings: [String] = [], needsRepeats: Bool = false, changes: [RepairChange] = [], risks: [String] = [], brokenConditions: [String] = [], isAccidental: Bool = false, advice: Advice? = nil, cautions: [String] = [], givenUpSteps: [String] = []) {
+    public init(workflowID: String = "", runID: String = "", obstacle: String = "", summary: String = "", eventID: Int64 = 0, faultEventID: Int64 = 0, repeatedSteps: [RepeatedStep] = [], keptStepCount: UInt64 = 0, warnings: [String] = [], needsRepeats: Bool = false, changes: [RepairChange] = [], risks: [String] = [], brokenConditions: [String] = [], isAccidental: Bool = false, advice: Advice? = nil, cautions: [String] = [], givenUpSteps: [String] = [], repeatsCalls: Bool = false) {
         self.workflowID = workflowID
         self.runID = runID
         self.obstacle = obstacle
@@ -1148,6 +1150,7 @@ public struct RepairPlan: WireMessage {
         self.advice = advice
         self.cautions = cautions
         self.givenUpSteps = givenUpSteps
+        self.repeatsCalls = repeatsCalls
     }
 }
 
@@ -1182,11 +1185,13 @@ extension RepairPlan: ProtobufMessage {
             isAccidental: raw.pointee.is_accidental != 0,
             advice: try FieldReader.message(raw.pointee.advice),
             cautions: try FieldReader.list(raw.pointee.n_cautions, raw.pointee.cautions) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.cautions") },
-            givenUpSteps: try FieldReader.list(raw.pointee.n_given_up_steps, raw.pointee.given_up_steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.given_up_steps") })
+            givenUpSteps: try FieldReader.list(raw.pointee.n_given_up_steps, raw.pointee.given_up_steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.given_up_steps") },
+            repeatsCalls: raw.pointee.repeats_calls != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.repeatsCalls { writer.varint(18, self.repeatsCalls ? 1 : 0) }
         for element in self.givenUpSteps.reversed() { writer.text(17, element) }
         for element in self.cautions.reversed() { writer.text(16, element) }
         if let value = self.advice { do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) } }
@@ -1690,8 +1695,13 @@ public struct RepairRunRequest: WireMessage {
     public var steps: [String]
     /// The preview. If it is set, the call fails rather than do more.
     public var confirmed: Optional<RepairPlan>
+    /// Not 0: an ordinary reset to this event, for a plan that `repeats_calls`.
+    public var eventID: Int64
+    /// As in PlanRepairRequest, as is the next field.
+    public var dropsSignals: Bool
+    public var dropsUpdates: Bool
 
-    public init(namespace: String = "", workflowID: String = "", run: String = "", allowsRepeats: Bool = false, reason: String = "", identity: String = "", requestID: String = "", decidesAgain: Bool = false, steps: [String] = [], confirmed: RepairPlan? = nil) {
+    public init(namespace: String = "", workflowID: String = "", run: String = "", allowsRepeats: Bool = false, reason: String = "", identity: String = "", requestID: String = "", decidesAgain: Bool = false, steps: [String] = [], confirmed: RepairPlan? = nil, eventID: Int64 = 0, dropsSignals: Bool = false, dropsUpdates: Bool = false) {
         self.namespace = namespace
         self.workflowID = workflowID
         self.run = run
@@ -1702,6 +1712,9 @@ public struct RepairRunRequest: WireMessage {
         self.decidesAgain = decidesAgain
         self.steps = steps
         self.confirmed = confirmed
+        self.eventID = eventID
+        self.dropsSignals = dropsSignals
+        self.dropsUpdates = dropsUpdates
     }
 }
 
@@ -1729,11 +1742,17 @@ extension RepairRunRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.RepairRunRequest.request_id"),
             decidesAgain: raw.pointee.decides_again != 0,
             steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairRunRequest.steps") },
-            confirmed: try FieldReader.message(raw.pointee.confirmed))
+            confirmed: try FieldReader.message(raw.pointee.confirmed),
+            eventID: raw.pointee.event_id,
+            dropsSignals: raw.pointee.drops_signals != 0,
+            dropsUpdates: raw.pointee.drops_updates != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.dropsUpdates { writer.varint(13, self.dropsUpdates ? 1 : 0) }
+        if self.dropsSignals { writer.varint(12, self.dropsSignals ? 1 : 0) }
+        if self.eventID != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.eventID)) }
         if let value = self.confirmed { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
         for element in self.steps.reversed() { writer.text(9, element) }
         if self.decidesAgain { writer.varint(8, self.decidesAgain ? 1 : 0) }

@@ -120,8 +120,9 @@ function openReset(subject, target, proposal, chosen) {
         reason: values.reason, yes: true }),
     async perform(values, requestId) {
       const { point, reason } = values;
-      const { runId } = point === "repair"
-        ? await send("RepairRun", { ...target, ...options(values), confirmed: shown, reason, identity, requestId })
+      const choice = point === "repair" ? options(values) : { eventId: point, allowsRepeats: Boolean(values.repeats) };
+      const { runId } = point === "repair" || shown?.repeatsCalls
+        ? await send("RepairRun", { ...target, ...choice, confirmed: shown, reason, identity, requestId })
         : await send("ResetWorkflowExecution", { workflowExecution: run, workflowTaskFinishEventId: point, reason, identity, requestId });
       showOutcome(runHref({ ...run, runId, namespace: target.namespace }));
       return "The workflow was reset. This is its new run.";

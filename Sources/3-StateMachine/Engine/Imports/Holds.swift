@@ -99,6 +99,7 @@ extension Deliveries {
         guard engine.rules.readsStore, let content = message.content else { return false }
         let receivers = sender.outbox.names(for: content).compactMap(engine.lookUp)
         switch content {
+        case .expiryQuestion: return false
         case .adoption: return receivers.contains { $0.hold.isProvisional }
         case .startChild(let child):
             if importedChild(child.workflowID, message, of: sender) != nil { return false }

@@ -87,6 +87,7 @@ package struct ChildPart: RunPart {
                 initiatedEventID: initiatedID, execution: Temporal.WorkflowExecution(workflowID: child.workflowID),
                 workflowType: child.workflowType.name, parentClosePolicy: child.parentClosePolicy))
         run.outbox.send(.startChild(child), initiatedBy: initiatedID, userMetadata: metadata)
+        run.calling.didInitiate(child, initiatedID)
     }
 
     func problem(in functions: [ChildFunction]) -> CommandProblem? {

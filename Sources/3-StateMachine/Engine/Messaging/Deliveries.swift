@@ -107,6 +107,9 @@ package struct Deliveries {
         case .completion(let completion): deliver(completion, from: sender, &change)
         case .loan(let loan): deliver(loan, from: sender, &change)
         case .adoption(let adoption): engine.resets.deliver(adoption, from: sender, &change)
+        case .expiryQuestion(let caller):
+            report(CallerPart.answer(for: caller, in: engine, at: change.now), to: message, of: sender, &change)
+        case .callNotice(let notice): CallerPart.take(notice: notice, in: engine, &change)
         case .scheduleOrder, .scheduleReport, .childConfirmed, nil: return
         }
     }
@@ -244,6 +247,9 @@ package struct Deliveries {
 
     /// Puts the answer into the history of the sender.
     func report(_ answer: MessageAnswer, to message: OutgoingMessage, of sender: Execution, _ change: inout Change) {
+        if case .expiryQuestion(let caller)? = message.content {
+            return engine.update(sender, &change) { $0.call.hear(answer, from: caller, at: $1.now) }
+        }
         if !sender.isRunning, change.rules.keepsLocalAnswers, sender.outbox.foreignHash(of: message.content) == nil,
             let event = event(for: answer, to: message)
         {

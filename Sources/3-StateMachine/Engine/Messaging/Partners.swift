@@ -107,7 +107,8 @@ package struct Partners {
         if asked.requestID.isEmpty {
             guard run.state.firstRunID == asked.firstRunID || run.state.runID == asked.firstRunID else { return nil }
             let isGone =
-                run.state.isDeleted || run.state.closedMilliseconds < expiry || run.state.status == .continuedAsNew
+                run.state.isDeleted || run.state.closedMilliseconds < expiry && !run.state.isRetainedCall
+                || run.state.status == .continuedAsNew
             let isAlive = run.isRunning || run.isHeld || !run.state.undeliveredMessages.isEmpty
             partner.fate = run.isRunning && run.awaitsParent ? .unconfirmed : isAlive ? .alive : isGone ? .gone : .ended
             (partner.lastRunID, partner.borrowedIndex) = (run.state.runID, run.slot.loans.borrowed)

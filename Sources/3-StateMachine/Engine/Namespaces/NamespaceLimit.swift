@@ -13,6 +13,7 @@ package enum NamespaceLimit: String, CaseIterable, Sendable {
     case updates
     case openUpdates = "open_updates"
     case keyBacklog = "key_backlog"
+    case callRetention = "call_retention_seconds"
 
     /// The default of a quota is 0, which stands for none.
     package var defaultValue: Int64 {
@@ -25,6 +26,7 @@ package enum NamespaceLimit: String, CaseIterable, Sendable {
         case .updates: Int64(UpdatePart.updateCountMax)
         case .openUpdates: Int64(UpdatePart.openUpdateCountMax)
         case .keyBacklog: Int64(KeyLines.keyBacklogCountMax)
+        case .callRetention: CallPart.defaultRetentionSeconds
         }
     }
 
@@ -42,6 +44,7 @@ package enum NamespaceLimit: String, CaseIterable, Sendable {
         case .updates: 1...4_000
         case .openUpdates: 1...100
         case .keyBacklog: 1...Int64(KeyLines.openCallCountMax)
+        case .callRetention: 1...(3_650 * 86_400)
         }
     }
 

@@ -12,7 +12,7 @@ public final class Namespace {
     /// False once it is deleted, and while a split has frozen it. The group leaves its runs alone then.
     package fileprivate(set) var isOwned = true
     public internal(set) var runningCount = 0
-    /// No ended run of this node's store or cache has ended earlier; nil when there is none.
+    /// No ended run of this node's store or cache has ended earlier, unless it has work left; nil when there is none.
     var oldestEndMilliseconds: Int64?
     /// The oldest end that the last batch with deletions has not seen. That of an imported run may be older than all others.
     var oldestUnseenEndMilliseconds = Int64.max
@@ -89,6 +89,8 @@ public final class Namespaces {
     var withFreeKeys: Set<Namespace.Number> = []
     /// The earliest time at which a namespace has runs to delete.
     package private(set) var purgeMilliseconds: Int64?
+    /// The time by which a batch is to delete the calls that have expired since the last one.
+    private var callPurgeMilliseconds: Int64?
     /// The namespaces for which an admin has set a quota or a limit, in the order of their numbers.
     package private(set) var limited: [Namespace] = []
     package internal(set) var jumps = TimeJumps() {
@@ -308,6 +310,18 @@ public final class Namespaces {
         if let time = namespace.purgeMilliseconds { purgeMilliseconds = min(time, purgeMilliseconds ?? .max) }
     }
 
+    /// The store's search for expired runs may have passed this one while it had work.
+    func didChange(ended run: Execution) {
+        guard !run.state.hasWorkAfterEnd, !run.state.isDeleted, run.kind != .object, let namespace = run.namespace
+        else { return }
+        didEnd(in: namespace, at: run.state.closedMilliseconds)
+    }
+
+    func purgeCalls(by milliseconds: Int64) {
+        callPurgeMilliseconds = min(milliseconds, callPurgeMilliseconds ?? .max)
+        purgeMilliseconds = min(milliseconds, purgeMilliseconds ?? .max)
+    }
+
     /// - Parameter oldestEnds: of the ended runs that the store has left; nil where it has none.
     package func didPurge(leaving oldestEnds: [Namespace.Number: Int64?]) {
         guard !oldestEnds.isEmpty else { return }
@@ -319,16 +333,20 @@ public final class Namespaces {
         schedulePurge()
     }
 
-    /// For a batch that has all changed runs: the namespaces that have expired runs, and the time before which these ended.
-    package func expiries(at milliseconds: Int64) -> [(namespace: Namespace.Number, milliseconds: Int64)] {
+    /// For a batch that has all changed runs: the namespaces that have expired runs, and the times at which these ended.
+    package func expiries(at milliseconds: Int64) -> [(namespace: Namespace.Number, ends: Range<Int64>)] {
+        if callPurgeMilliseconds.take() != nil { schedulePurge() }
         guard purgeMilliseconds != nil else { return [] }
         return all.filter { $0.oldestEndMilliseconds ?? .max < $0.expiry(at: milliseconds) }.map {
             $0.oldestUnseenEndMilliseconds = .max
-            return ($0.number, $0.expiry(at: milliseconds))
+            return ($0.number, ($0.oldestEndMilliseconds ?? 0)..<$0.expiry(at: milliseconds))
         }
     }
 
-    func schedulePurge() { purgeMilliseconds = byNumber.values.compactMap(\.purgeMilliseconds).min() }
+    func schedulePurge() {
+        purgeMilliseconds = byNumber.values.compactMap(\.purgeMilliseconds).min()
+        if let time = callPurgeMilliseconds { purgeCalls(by: time) }
+    }
 }
 
 extension ExecutionMachine {

@@ -3,7 +3,8 @@ import RaftoralEngineMessages
 
 /// The spans that the group's time has skipped by the word of clocks: while all nodes were down, or to catch up. The clocks may have
 /// been wrong, and a deletion cannot be undone. So these spans do not count toward a retention.
-package struct TimeJumps {
+package struct TimeJumps: Sendable {
+    package static let empty = TimeJumps()
     /// A leader adds an entry at least this often.
     package static let idleMillisecondsMax: Int64 = 600_000
     /// A shorter gap between two entries counts as elapsed time.

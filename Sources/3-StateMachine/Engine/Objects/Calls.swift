@@ -23,6 +23,7 @@ package struct CallPart: RunPart {
     /// Nil unless the run is a call.
     package var objectID: String? { run.state.objectCall?.objectID }
     package var isOne: Bool { run.state.objectCall != nil }
+    package var readVersion: String? { run.state.objectCall?.readVersion }
     package var waitsForKey: Bool { run.state.objectCall?.phase == .waiting && run.isRunning }
     /// The run is a call that has never had its key.
     var lacksKey: Bool { run.state.objectCall.map { $0.phase != .granted } ?? false }
@@ -96,6 +97,7 @@ package struct CallPart: RunPart {
     func didChange(in engine: ExecutionMachine, _ change: inout Change) {
         guard let objectID else { return }
         if let value = run.callMemory.written.take() { engine.objects.store(value, of: objectID, by: run, &change) }
+        if !run.isRunning { noteEnd(in: engine, at: change.now) }
         guard place != run.callMemory.listed else { return }
         list(at: place)
         engine.namespaces.withFreeKeys.insert(run.state.namespace)

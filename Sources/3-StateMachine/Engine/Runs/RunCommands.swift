@@ -44,7 +44,7 @@ extension ExecutionCommand.Advance: AnyLevelCommand {
     var traits: CommandTraits { run == 0 ? .freesSpace : [] }
     var expectedTasks: ExpectedTasks { .nextWorkflowTask(of: run) }
     func receivers(from run: Execution) -> [RunName] {
-        let receivers = run.outbox.receivers(of: run.outbox.messages.lazy.compactMap(\.content))
+        let receivers = run.outbox.receivers(of: run.outbox.messages.lazy.compactMap(\.content)) + run.call.askedRuns
         // The budget of an entry may reach only the first ones.
         return run.outbox.passableTurns != 0 ? run.outbox.turnTakers + receivers : receivers + run.outbox.turnTakers
     }

@@ -91,6 +91,7 @@ extension Execution {
         visitor.visit(hold, &value)
         visitor.visit(sdk, &value)
         visitor.visit(call, &value)
+        visitor.visit(calling, &value)
     }
 
     @inline(__always)

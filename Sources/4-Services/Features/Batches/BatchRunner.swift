@@ -181,7 +181,7 @@ private final class BatchRunner {
             if hasReturned { proposeSteps(isReset: true) }
         }
         func complete(_ reset: ExecutionCommand.Reset, for call: any ServiceCall) {
-            ResetProposal(reset.request, repair: reset.repair, in: namespace, for: call, workflows) {
+            ResetProposal(reset, in: namespace, for: call, workflows) {
                 finish(with: .reset($0))
             }
             .begin()
@@ -211,7 +211,9 @@ private final class BatchRunner {
             guard let outcome else { return call.fail(.notFound, "there is no workflow '\(run.workflowID)'") }
             guard case .planned(let repair) = outcome, !call.isCancelled else { return finish(with: nil) }
             guard repair.plan.obstacle.isEmpty else { return call.fail(.failedPrecondition, repair.plan.refusal) }
-            guard let last = repair.resets.last else { return complete(reset, for: call) }
+            guard let last = repair.resets.last else {
+                return complete(.init(request: reset.request, repeatsCalls: repair.plan.repeatsCalls), for: call)
+            }
             session.reset(children: repair.resets.dropLast(), by: principal) { complete(last, for: $0.call) }
         }
     }

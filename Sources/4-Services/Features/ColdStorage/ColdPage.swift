@@ -43,9 +43,10 @@ struct ColdPage: Sendable {
         for row in rows {
             guard byteCount < Self.coldPageByteCountMax else { return }
             do {
-                // The owner of a stray exports it, unless it is deleted there.
+                // The owner of a stray exports it, unless it is deleted there. A call has its own retention, and leaves nothing.
                 if record.hashRange.contains(record.hash(of: row.id)),
-                    let stored = try RunReader(database, group: .firstWorkflows).run(row.index), !stored.state.isDeleted
+                    let stored = try RunReader(database, group: .firstWorkflows).run(row.index),
+                    !stored.state.isDeleted, !stored.call.isOne
                 {
                     let run = try Execution(
                         exported: stored.wholeState, id: stored.id, history: stored.history.bytes, in: record)

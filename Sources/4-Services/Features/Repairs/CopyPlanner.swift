@@ -12,6 +12,9 @@ struct CopyPlanner {
 
     func plan(_ run: Execution, keepsID: Bool = true) throws -> RepairPlan {
         var plan = RepairPlan(workflowID: run.request.workflowID, runID: run.state.runID)
+        if run.call.isOne, keepsID {
+            throw RepairObstacle("The id of a call acts once. Make a new call with 'raftoral object call'.")
+        }
         let steps = try add(run, to: &plan)
         // A later run may have done what the chosen one has undone.
         let newest = try family.run(of: run.request.workflowID) ?? run
@@ -100,6 +103,7 @@ struct CopyPlanner {
                 undoers[step.undoneKey] = step.name
             }
             if counts { add(steps, undoers, to: &plan) }
+            for step in steps.all where !counts && step.isCall && step.outcome != .failed { plan.add(.forgotten, step) }
             for step in steps.all where step.outcome != .completed {
                 if let child = step.child { children[child.workflowID] = counts ? step.name : "" }
             }

@@ -39,7 +39,8 @@ final class Family {
     /// Nil also for a run that has expired, or has moved to another shard.
     func listedRun(_ id: String, of workflowID: String) throws(StorageError) -> Execution? {
         try run(id, of: workflowID).flatMap {
-            $0.state.listedEndMilliseconds >= search.scope.expiryMilliseconds && owns($0.request.workflowID) ? $0 : nil
+            ($0.state.listedEndMilliseconds >= search.scope.expiryMilliseconds || $0.state.isRetainedCall)
+                && owns($0.request.workflowID) ? $0 : nil
         }
     }
 

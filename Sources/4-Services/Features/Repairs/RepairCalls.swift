@@ -33,18 +33,24 @@ struct RepairCalls {
     func repairRun(_ call: any ServiceCall, _ request: RepairRunRequest) {
         let texts = [request.reason, request.identity, request.requestID]
         guard call.accept(unless: Self.problem(in: texts) ?? request.options.problem) else { return }
+        guard request.eventID != 0 || !request.dropsSignals && !request.dropsUpdates else {
+            return call.fail(.invalidArgument, "a repair keeps all signals and updates: name an event to drop them")
+        }
         let reset = Temporal.ResetWorkflowExecutionRequest(
             reason: request.reason,
             requestID: request.requestID.isEmpty ? workflows.node.makeRequestID() : request.requestID,
             identity: request.identity)
         var session = session(in: request.namespaceName, for: call, request.options)
         session.request = reset
-        session.plan(request.workflowID, run: request.run) { [session] outcome in
+        session.options.dropsSignals = request.dropsSignals
+        session.options.dropsUpdates = request.dropsUpdates
+        session.plan(request.workflowID, run: request.run, eventID: request.eventID) { [session] outcome in
             switch outcome {
             case nil: call.failForUnknownWorkflow(request.workflowID)
             case .repeated(let runID): call.respond(RepairRunResponse(runID: runID))
             case .planned(let repair):
-                guard let last = repair.resets.last else { return call.fail(.failedPrecondition, repair.plan.refusal) }
+                guard repair.plan.obstacle.isEmpty else { return call.fail(.failedPrecondition, repair.plan.refusal) }
+                let last = repair.resets.last ?? session.ordinaryReset(by: repair.plan)
                 guard request.confirmed.map(repair.plan.isCovered) != false else {
                     return call.fail(
                         .failedPrecondition,

@@ -173,6 +173,10 @@ struct RepairPlanner {
         try RestartPlanner(family: family).checkChildren(of: steps, level: level, &plan) {
             point.drops($0) || $0.child == nil && point.retried.contains($0.eventID)
         }
+        let calls = CallVerdicts(family: family)
+        try calls.check(call: run, steps, from: point.eventID, &plan)
+        plan.repeatsCalls = try calls.mayRepeatCalls(of: run, from: point.eventID)
+        if plan.repeatsCalls { plan.doubt(.actsOnce, CallVerdicts.expiryRisk) }
         let difference = RunDifference(run, steps, point, options, at: family.search.scope.milliseconds, adding: plan)
         plan = difference.plan
         plan.close()
@@ -217,7 +221,7 @@ struct RepairPlanner {
         // In doubt, the code has to replay the new history before any activity runs.
         let isInDoubt =
             repair.plan.needsRepeats || !own.steps.isEmpty || point.isOfCode || point.reason == .nonDeterminism
-        var reset = ExecutionCommand.Reset(request: request)
+        var reset = ExecutionCommand.Reset(request: request, repeatsCalls: repair.plan.repeatsCalls)
         (reset.request.workflowExecution, reset.request.workflowTaskFinishEventID) = (run.execution, cut.eventID)
         reset.repair = Repair(
             previousStartedEventID: run.workflowTask.previousStartedEventID,
@@ -347,6 +351,12 @@ struct RepairPlanner {
                     risks: own.plan.risks.map { "In \(step.title): \($0)" }, against: own.plan.brokenConditions)
                 guard let risk = point.riskOfReviving(step) else { continue }
                 repair.plan.doubt(.unhandled, risk, hasConsent: options.names(step))
+            } else if own.plan.brokenConditions.contains(SafetyCondition.hasKey.rawValue)
+                || step.isCall && step.eventID == point.failedStep?.eventID && !own.plan.runID.isEmpty
+            {
+                // The call still exists, so the code would only get the same failure again.
+                repair.plan.add(risks: [], against: own.plan.brokenConditions)
+                throw RepairObstacle("'\(step.key)' cannot be retried. \(own.plan.obstacle)")
             } else if step.eventID == point.failedStep?.eventID, point.retried.count == 1 {
                 repair = before
                 repair.plan.add(warnings: ["The \(step.title) cannot be reset. \(own.plan.obstacle)"])

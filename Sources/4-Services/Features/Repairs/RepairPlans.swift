@@ -4,7 +4,7 @@ import RaftoralMessages
 /// What a repair or a reset does to a step, a timer or a message. Previews show the effects in this order.
 enum RepairEffect: String, CaseIterable {
     case retried, compensated, undone, forgotten, revived, due, lost, staysFailed, keptAfterFailure
-    case startsAgain, keepsDeadline, arrivesAgain, answeredAgain
+    case joined, startsAgain, keepsDeadline, arrivesAgain, answeredAgain
 
     var title: String {
         switch self {
@@ -17,6 +17,7 @@ enum RepairEffect: String, CaseIterable {
         case .lost: "Is lost"
         case .staysFailed: "Stays failed or cancelled"
         case .keptAfterFailure: "Began after the failure, and is kept"
+        case .joined: "Keeps its outcome, if the code makes the same call"
         case .startsAgain: "Starts again"
         case .keepsDeadline: "Keeps its deadline"
         case .arrivesAgain: "Arrives again"

@@ -129,9 +129,19 @@ struct RepairSession {
         }
     }
 
+    /// Unlike Temporal's call, it carries the consent to repeat expired calls.
+    func ordinaryReset(by plan: RepairPlan) -> ExecutionCommand.Reset {
+        var reset = ExecutionCommand.Reset(request: request, repeatsCalls: plan.repeatsCalls)
+        reset.request.workflowExecution = .init(workflowID: plan.workflowID, runID: plan.runID)
+        reset.request.workflowTaskFinishEventID = plan.eventID
+        if options.dropsSignals { reset.request.resetReapplyExcludeTypes.append(.signal) }
+        if options.dropsUpdates { reset.request.resetReapplyExcludeTypes.append(.update) }
+        return reset
+    }
+
     /// - Parameter completion: gets the id of the new run.
     func reset(_ planned: ExecutionCommand.Reset, by principal: [UInt8], completion: @escaping (String) -> Void) {
-        ResetProposal(planned.request, repair: planned.repair, in: namespace, for: call, workflows) { reset in
+        ResetProposal(planned, in: namespace, for: call, workflows) { reset in
             workflows.dispatcher.propose(.reset(reset), in: namespace, by: principal) { result in
                 if case .success(.started(_, let runID, _, _)) = result { return completion(runID) }
                 call.respond(to: result) { _ in nil }

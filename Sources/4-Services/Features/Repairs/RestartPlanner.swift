@@ -20,7 +20,7 @@ struct RestartPlanner {
     func checkChildren(of steps: RunSteps, level: Int, _ plan: inout RepairPlan, where isRestarted: (RunStep) -> Bool)
         throws
     {
-        for step in steps.all where step.kind == .child && isRestarted(step) {
+        for step in steps.all where step.kind == .child && !step.isCall && isRestarted(step) {
             guard hasRoom, level < RepairPlanner.repairedLevelCountMax else {
                 return doubt(.actsOnce, "Too many children would start again to check them all.", about: steps, &plan)
             }
@@ -79,6 +79,8 @@ struct RestartPlanner {
                     .notUndone,
                     "\(title) has compensated with the \(step.title), and would count the undone step as done.")
             }
+            // An imported parent has not heard of the calls of its children.
+            if level > 0, steps.all.contains(where: \.isCall) { plan.doubt(.actsOnce, CallVerdicts.expiryRisk) }
             try checkChildren(of: steps, level: level, &plan) { _ in true }
             for id in [steps.predecessorID, steps.baseRunID].compactMap({ $0 }) where seen.insert(id).inserted {
                 if hasRoom, let earlier = try family.run(id, of: run.request.workflowID) {

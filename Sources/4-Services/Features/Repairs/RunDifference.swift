@@ -71,6 +71,12 @@ struct RunDifference {
 
     /// The new run does not have the event that began the step.
     private mutating func compare(dropped step: RunStep, isAfterFailure: Bool) {
+        // Code that no longer replays may give the call other arguments, and so another id.
+        let isMadeAgain = point.reason != .nonDeterminism && step.begunID < point.faultID && !isAfterFailure
+        if step.isCall, step.child != nil || !step.hasEnded, !plan.repeatsCalls, point.reason == .choice || isMadeAgain
+        {
+            return plan.add(.joined, step)
+        }
         if step.child != nil, !step.hasEnded {
             plan.add(warnings: [
                 "The \(step.title) may still be running, and the new run does not take it over."

@@ -58,6 +58,10 @@ struct RunStep {
     /// The first run of a child that has started.
     var child: Temporal.WorkflowExecution?
     var isSwiftChild = false
+    /// The child is a call of an object. A second start joins it.
+    var isCall = false
+    /// A saga has made the call to undo an earlier one.
+    var isUndoingCall = false
     /// The parent is a durable function, so a new start of this child gets the same idempotency keys.
     var inheritsKeys = false
     /// By which the handler of a Nexus operation reports its result.
@@ -78,7 +82,7 @@ struct RunStep {
     }
     /// Durable functions give their steps such ids, from which the idempotency keys follow.
     var isOfFunction: Bool { kind == .activity && key.includes("#") }
-    var isCompensation: Bool { !undoneKey.isEmpty || isOfFunction && key.hasPrefix("undo ") }
+    var isCompensation: Bool { !undoneKey.isEmpty || isUndoingCall || isOfFunction && key.hasPrefix("undo ") }
     /// The events that a history must lack for the step to get another outcome. A child stays, and is repaired itself.
     var outcomeIDs: [Int64] { hasEnded ? [startedID, endID].compactMap { $0 } : [] }
 }
@@ -223,9 +227,12 @@ struct RunSteps {
             add(.child, step.workflowType.name, step.workflowID, id)
             change(id) {
                 $0.isSwiftChild = step.taskQueue?.name == Execution.functionQueue
+                $0.isCancelledByEnd = step.parentClosePolicy == .requestCancel
+                $0.isCall = ObjectID.isCall(step.workflowID, type: step.workflowType.name) && !$0.isSwiftChild
+                $0.isUndoingCall = $0.isCall && step.control.hasPrefix("undo ")
+                guard !$0.isCall else { return }
                 // Field 1 of `Header` is a map, whose entries have their key in field 1.
                 $0.inheritsKeys = NumberedFields(step.header[...]).parts(1).contains { $0.text(1) == "raftoral-keys" }
-                $0.isCancelledByEnd = step.parentClosePolicy == .requestCancel
                 $0.hasSingleUseID = step.workflowIDReusePolicy == .rejectDuplicate
             }
         case .nexusOperationScheduledEventAttributes(let step):

@@ -59,7 +59,7 @@ struct RunTimeline {
 
     /// - Parameter record: what the event is in a Swift run.
     mutating func read(_ whole: Temporal.HistoryEvent, _ id: Int64, _ record: HistoryEvent?) {
-        guard let event = whole.attributes, !event.isStreamBatch else { return }
+        guard let event = whole.attributes, !event.isStreamBatch, !event.isGrantOfKey else { return }
         if let record { read(record, id) }
         readTask(event, whole.eventType, id)
         readUpdate(event, id)

@@ -13,6 +13,8 @@ enum SafetyCondition: String {
     case wanted
     /// Messages and timers reach the new run as they reached the old one.
     case sameInput
+    /// No other call holds the key of a call, or has changed its state. No consent replaces this.
+    case hasKey
 }
 
 extension RepairPlan {

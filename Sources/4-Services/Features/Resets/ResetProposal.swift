@@ -21,12 +21,14 @@ final class ResetProposal {
 
     /// - Parameter completion: proposes the command. It is not called if the call fails.
     init(
-        _ request: Temporal.ResetWorkflowExecutionRequest, repair: Repair? = nil, in namespace: String,
+        _ planned: ExecutionCommand.Reset, in namespace: String,
         for call: any ServiceCall,
         _ workflows: Workflows,
         completion: @escaping (ExecutionCommand.Reset) -> Void
     ) {
-        reset = .init(runID: workflows.node.makeRunID(), request: request, repair: repair)
+        reset = .init(
+            runID: workflows.node.makeRunID(), request: planned.request, repair: planned.repair,
+            repeatsCalls: planned.repeatsCalls)
         (self.namespace, self.call, self.workflows, self.completion) = (namespace, call, workflows, completion)
     }
 

@@ -13,7 +13,10 @@ struct StoredChains: Sendable {
 
     /// Returns the last run of the chain that began with `first`, or nil if it has expired or was deleted.
     func lastRunID(of first: Temporal.WorkflowExecution, in database: StateDatabase) throws(StorageError) -> String? {
-        let last = try find(first.workflowID, endedFrom: expiry, "DESC", in: database) { $0.firstRunID == first.runID }
+        let start = ObjectID.text(ofCall: first.workflowID) == nil ? expiry : 0
+        let last = try find(first.workflowID, endedFrom: start, "DESC", in: database) {
+            $0.firstRunID == first.runID && ($0.listedEndMilliseconds >= expiry || $0.isRetainedCall)
+        }
         return (last?.state).flatMap { $0.status == .continuedAsNew ? nil : $0.runID }
     }
 

@@ -1,4 +1,5 @@
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralWorkflows
@@ -19,7 +20,8 @@ package enum WorkflowResets: FeatureCalls {
             var request = asked
             if request.requestID.isEmpty { request.requestID = workflows.node.makeRequestID() }
             workflows.read(for: call) { _ in
-                ResetProposal(request, in: asked.namespaceName, for: call, workflows) { reset in
+                ResetProposal(ExecutionCommand.Reset(request: request), in: asked.namespaceName, for: call, workflows) {
+                    reset in
                     workflows.execute(.reset(reset), in: asked.namespaceName, for: call) { result in
                         guard case .started(_, let runID, _, _) = result else { return nil }
                         return Temporal.ResetWorkflowExecutionResponse(runID: runID)

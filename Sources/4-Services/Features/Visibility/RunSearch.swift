@@ -24,6 +24,7 @@ struct SearchScope: Sendable {
     var milliseconds: Int64 = 0
     /// The choice of the namespace.
     var pausesSteps = false
+    var jumps = TimeJumps.empty
 }
 
 extension SearchScope {
@@ -33,6 +34,7 @@ extension SearchScope {
             expiryMilliseconds: namespace.expiry(at: engine.newestMilliseconds),
             registered: namespace.record.searchAttributes, group: engine.group, pollers: pollers, name: namespace.name,
             range: namespace.range, owned: OwnedRows(namespace), pausesSteps: namespace.record.onMaxAttempts == .pause)
+        jumps = namespace.jumps
     }
 }
 

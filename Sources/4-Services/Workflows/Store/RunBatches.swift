@@ -59,9 +59,9 @@ struct RunBatches {
                 try writer.write(all: runs)
                 try writer.delete(dropped)
                 budget.runCount = min(budget.runCount, max(2, pageCountMax / Self.pageCountPerDeletion))
-                for (namespace, end) in expiries {
+                for (namespace, ends) in expiries {
                     outcome.oldestEnds[namespace] = .some(
-                        try writer.deleteRuns(of: namespace, endedBefore: end, &budget))
+                        try writer.deleteRuns(of: namespace, endedIn: ends, &budget))
                 }
                 try writer.deleteNamespaces(&budget)
                 try writer.finish()

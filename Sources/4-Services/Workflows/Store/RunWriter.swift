@@ -14,6 +14,8 @@ package struct RunWriter {
 
     /// A larger row of the state store is inserted alone, because a statement keeps copies of its values.
     private static let bulkRowByteCountMax = 32 << 10
+    /// Ended runs of one namespace among which one batch of the state store looks for expired ones.
+    private static let searchedEndCountMax = 20_000
 
     private let database: StateDatabase
     private let indexes: [any RunIndex.Type]
@@ -241,15 +243,30 @@ package struct RunWriter {
         var isSpent: Bool { runCount <= 0 || byteCount <= 0 }
     }
 
-    /// Deletes ended runs, the oldest first. Returns when the oldest one that stays has ended; nil when none stays.
-    mutating func deleteRuns(of namespace: Namespace.Number, endedBefore milliseconds: Int64, _ budget: inout Budget)
+    /// Deletes ended runs, the oldest first. Returns the time from which the next search continues; nil when no run is left for it.
+    ///
+    /// Millions of calls may outlast the retention of their namespace, so each search passes a run with a deadline only once.
+    mutating func deleteRuns(of namespace: Namespace.Number, endedIn ends: Range<Int64>, _ budget: inout Budget)
         throws(StorageError) -> Int64?
     {
+        let range = "namespace = ? AND closed_ms >= ? AND closed_ms < ?"
+        let times = "SELECT closed_ms FROM run_states INDEXED BY states_by_end WHERE \(range)"
+        var next: Int64?
         for section in RunKind.retainedSections(of: namespace) {
-            let values: [StateValue] = [.int(section), .integer(milliseconds)]
-            try delete("namespace = ? AND closed_ms < ? AND due_ms IS NULL", values, &budget)
+            let start: [StateValue] = [.int(section), .integer(ends.lowerBound)]
+            let last = try database.first(
+                "\(times) ORDER BY closed_ms LIMIT 1 OFFSET \(Self.searchedEndCountMax)",
+                start + [.integer(ends.upperBound)]
+            ) { $0.integer(0) }
+            let end = StateValue.integer(last.map { $0 + 1 } ?? ends.upperBound)
+            try delete("\(range) AND due_ms IS NULL", start + [end], &budget)
+            let left = try database.first(
+                "\(times) AND (closed_ms >= ? OR due_ms IS NULL) ORDER BY closed_ms LIMIT 1",
+                start + [.integer(RunTables.openMilliseconds), end]
+            ) { $0.integer(0) }
+            if let left { next = min(left, next ?? left) }
         }
-        return try RunReader(database, group: .firstWorkflows).oldestEnd(in: namespace)
+        return next
     }
 
     /// Deletes strays in any state. Those that have expired may be gone already.

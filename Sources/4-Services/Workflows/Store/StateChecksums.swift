@@ -58,6 +58,7 @@ struct StateChecksums: Sendable {
             count += 1
             if let space = namespaces[RunSection(clamping: rows.integer(1)).namespace],
                 rows.integer(4) == 0 || rows.integer(5) >= space.expiry
+                    || RunSection(clamping: rows.integer(1)).kind == .object
             {
                 var run = RunChecksum(
                     index: index, namespaceName: space.name, workflowID: rows.text(2), uuid: rows.text(3),

@@ -140,12 +140,13 @@ extension WorkflowCommands {
         private func execute(_ plan: RepairPlan, _ client: ClusterClient) async throws(ClientFailure) -> String {
             let reason = reason.isEmpty ? "reset from the command line" : reason
             do throws(ClientFailure) {
-                if isRepair {
+                if isRepair || plan.repeatsCalls {
                     let request = RepairRunRequest(
                         namespace: target.namespace, workflowID: target.id, run: plan.runID,
                         allowsRepeats: repair.allowRepeats, reason: reason, identity: "raftoral",
                         requestID: UUID().uuidString, decidesAgain: repair.decideAgain, steps: repair.step,
-                        confirmed: plan)
+                        confirmed: plan, eventID: isRepair ? 0 : plan.eventID,
+                        dropsSignals: noReapply.contains(.signals), dropsUpdates: noReapply.contains(.updates))
                     return try await client.write(request).runID
                 }
                 let request = Temporal.ResetWorkflowExecutionRequest(

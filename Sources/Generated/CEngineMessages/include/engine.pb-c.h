@@ -125,6 +125,7 @@ typedef struct Raftoral__Engine__GrantKey Raftoral__Engine__GrantKey;
 typedef struct Raftoral__Engine__DeleteObject Raftoral__Engine__DeleteObject;
 typedef struct Raftoral__Engine__DecideObjects Raftoral__Engine__DecideObjects;
 typedef struct Raftoral__Engine__ObjectCall Raftoral__Engine__ObjectCall;
+typedef struct Raftoral__Engine__MadeCalls Raftoral__Engine__MadeCalls;
 typedef struct Raftoral__Engine__StoredObject Raftoral__Engine__StoredObject;
 typedef struct Raftoral__Engine__Heartbeat Raftoral__Engine__Heartbeat;
 typedef struct Raftoral__Engine__AdvanceExecution Raftoral__Engine__AdvanceExecution;
@@ -2234,10 +2235,14 @@ struct  Raftoral__Engine__ResetExecution
    * from protocol level 8 on
    */
   Raftoral__Engine__Repair *repair;
+  /*
+   * from protocol level 10 on: the new run may repeat expired calls of objects
+   */
+  protobuf_c_boolean repeats_calls;
 };
 #define RAFTORAL__ENGINE__RESET_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__reset_execution__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, (char *)protobuf_c_empty_string, 0,NULL, NULL }
+    , (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, (char *)protobuf_c_empty_string, 0,NULL, NULL, 0 }
 
 
 /*
@@ -2819,10 +2824,63 @@ struct  Raftoral__Engine__ObjectCall
    */
   size_t n_joiners;
   Raftoral__Engine__ParentExecution **joiners;
+  /*
+   * when its retention began
+   */
+  int64_t retained_milliseconds;
+  /*
+   * when it checks next whether it has expired
+   */
+  int64_t review_milliseconds;
+  /*
+   * the run of its parent that no longer keeps it
+   */
+  char *released_run_id;
 };
 #define RAFTORAL__ENGINE__OBJECT_CALL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__object_call__descriptor) \
-    , (char *)protobuf_c_empty_string, RAFTORAL__ENGINE__CALL_PHASE__CALL_PHASE_DELAYED, 0, 0, (char *)protobuf_c_empty_string, 0,NULL }
+    , (char *)protobuf_c_empty_string, RAFTORAL__ENGINE__CALL_PHASE__CALL_PHASE_DELAYED, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, (char *)protobuf_c_empty_string }
+
+
+/*
+ * What a run knows of the calls of objects that it and its descendants have made.
+ */
+struct  Raftoral__Engine__MadeCalls
+{
+  ProtobufCMessage base;
+  /*
+   * that has initiated a call
+   */
+  int64_t last_event_id;
+  /*
+   * the last one that has initiated a call that may expire, or a child that has made calls
+   */
+  int64_t unkept_event_id;
+  /*
+   * of its workflow id, among those that have made calls
+   */
+  uint64_t last_run;
+  /*
+   * of calls, when the run ended
+   */
+  int64_t retention_milliseconds;
+  /*
+   * hashes of the calls that resets have removed from its history, until it joins them
+   */
+  size_t n_pending_joins;
+  int64_t *pending_joins;
+  /*
+   * there may be further ones
+   */
+  protobuf_c_boolean has_other_joins;
+  /*
+   * the calls from before one of its resets were not kept all the time
+   */
+  protobuf_c_boolean has_lapsed;
+};
+#define RAFTORAL__ENGINE__MADE_CALLS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__made_calls__descriptor) \
+    , 0, 0, 0, 0, 0,NULL, 0, 0 }
 
 
 /*
@@ -3210,6 +3268,10 @@ struct  Raftoral__Engine__ExecutionState
    */
   Raftoral__Engine__ObjectCall *object_call;
   /*
+   * likewise
+   */
+  Raftoral__Engine__MadeCalls *made_calls;
+  /*
    * the last completions from other groups that its chain has taken
    */
   size_t n_taken_deliveries;
@@ -3278,7 +3340,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0, 0, NULL, NULL, NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -3545,7 +3607,9 @@ typedef enum {
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_COMPLETION = 80,
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_SCHEDULE_ORDER = 340,
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_SCHEDULE_REPORT = 341,
-  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_CHILD_CONFIRMED = 400
+  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_CHILD_CONFIRMED = 400,
+  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_EXPIRY_QUESTION = 600,
+  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_CALL_NOTICE = 601
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT__CASE)
 } Raftoral__Engine__OutgoingMessage__ContentCase;
 
@@ -3577,6 +3641,17 @@ struct  Raftoral__Engine__OutgoingMessage
      * the first run of a child whose start is recorded
      */
     Temporal__Api__Common__V1__WorkflowExecution *child_confirmed;
+    /*
+     * From protocol level 10 on.
+     */
+    /*
+     * an ended call asks this caller whether it keeps it
+     */
+    Temporal__Api__Common__V1__WorkflowExecution *expiry_question;
+    /*
+     * tells this parent that its child has made a call
+     */
+    Raftoral__Engine__ParentExecution *call_notice;
   };
 };
 #define RAFTORAL__ENGINE__OUTGOING_MESSAGE__INIT \
@@ -3728,10 +3803,14 @@ struct  Raftoral__Engine__MessageAnswer
    * of a loan: the entry that took the slot
    */
   uint64_t known_index;
+  /*
+   * to an expiry question: for how long the caller keeps the call at least
+   */
+  int64_t kept_milliseconds;
 };
 #define RAFTORAL__ENGINE__MESSAGE_ANSWER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__message_answer__descriptor) \
-    , 0, RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, NULL, 0,NULL, 0 }
+    , 0, RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, NULL, 0,NULL, 0, 0 }
 
 
 struct  Raftoral__Engine__StoredAnswer
@@ -5988,6 +6067,25 @@ Raftoral__Engine__ObjectCall *
 void   raftoral__engine__object_call__free_unpacked
                      (Raftoral__Engine__ObjectCall *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__MadeCalls methods */
+void   raftoral__engine__made_calls__init
+                     (Raftoral__Engine__MadeCalls         *message);
+size_t raftoral__engine__made_calls__get_packed_size
+                     (const Raftoral__Engine__MadeCalls   *message);
+size_t raftoral__engine__made_calls__pack
+                     (const Raftoral__Engine__MadeCalls   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__made_calls__pack_to_buffer
+                     (const Raftoral__Engine__MadeCalls   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__MadeCalls *
+       raftoral__engine__made_calls__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__made_calls__free_unpacked
+                     (Raftoral__Engine__MadeCalls *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StoredObject methods */
 void   raftoral__engine__stored_object__init
                      (Raftoral__Engine__StoredObject         *message);
@@ -7038,6 +7136,9 @@ typedef void (*Raftoral__Engine__DecideObjects_Closure)
 typedef void (*Raftoral__Engine__ObjectCall_Closure)
                  (const Raftoral__Engine__ObjectCall *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__MadeCalls_Closure)
+                 (const Raftoral__Engine__MadeCalls *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__StoredObject_Closure)
                  (const Raftoral__Engine__StoredObject *message,
                   void *closure_data);
@@ -7272,6 +7373,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__grant_key__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__delete_object__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__decide_objects__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__object_call__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__made_calls__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__stored_object__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__heartbeat__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__advance_execution__descriptor;

@@ -769,10 +769,14 @@ struct  Raftoral__RepairPlan
    */
   size_t n_given_up_steps;
   char **given_up_steps;
+  /*
+   * expired calls of objects are among the risks, so ResetWorkflowExecution refuses it
+   */
+  protobuf_c_boolean repeats_calls;
 };
 #define RAFTORAL__REPAIR_PLAN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__repair_plan__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0,NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL, 0,NULL, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0,NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL, 0,NULL, 0,NULL, 0 }
 
 
 /*
@@ -995,10 +999,19 @@ struct  Raftoral__RepairRunRequest
    * the preview. If it is set, the call fails rather than do more
    */
   Raftoral__RepairPlan *confirmed;
+  /*
+   * not 0: an ordinary reset to this event, for a plan that `repeats_calls`
+   */
+  int64_t event_id;
+  /*
+   * as in PlanRepairRequest, as is the next field
+   */
+  protobuf_c_boolean drops_signals;
+  protobuf_c_boolean drops_updates;
 };
 #define RAFTORAL__REPAIR_RUN_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__repair_run_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0,NULL, NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0,NULL, NULL, 0, 0, 0 }
 
 
 struct  Raftoral__RepairRunResponse

@@ -26,6 +26,8 @@ extension OutboxPart {
         case .scheduleReport: .hash(0)
         case .adoption(let adoption): .workflow(adoption.child.execution.workflowID)
         case .loan(let loan): .workflow(loan.workflowID)
+        case .expiryQuestion(let caller): .workflow(caller.workflowID)
+        case .callNotice(let parent): .workflow(parent.execution.workflowID)
         case .completion: nil
         }
     }
@@ -42,6 +44,8 @@ extension RemoteMessage {
         case .parentClosed(let closed): name(closed.child.runID)
         case .childConfirmed(let child): name(child.runID)
         case .adoption(let adoption): name(adoption.runID)
+        case .expiryQuestion(let caller): name(caller.runID)
+        case .callNotice(let parent): name(parent.execution.runID)
         case .loan(let loan) where loan.step == .repay: [.index(loan.run)]
         default: []
         }
@@ -67,6 +71,8 @@ extension Deliveries {
             engine.changedIndex = change.index
         case .adoption(let adoption): return engine.resets.act(on: adoption, by: remote.sender, &change)
         case .loan(let loan): return act(on: loan, from: remote.sender, &change)
+        case .expiryQuestion(let caller): return CallerPart.answer(for: caller, in: engine, at: change.now)
+        case .callNotice(let notice): CallerPart.take(notice: notice, in: engine, &change)
         case .completion, nil: break
         }
         return MessageAnswer(outcome: .done)

@@ -251,7 +251,7 @@ extension Method {
         Method("/raftoral.StepService/FinishStep", role: .worker, audit: .work, namespace: .existing, level: 10, needsRuns: true, whenUnready: .fails, size: .largeAnswer, target: "namespace=4"),
         Method("/raftoral.ObjectService/ReadObject", role: .readerOrWorker, audit: .none, namespace: .existing, level: 10, needsRuns: true, whenUnready: .leaves, size: .largeAnswer, target: "namespace=1 key=3"),
         Method("/raftoral.ObjectService/DescribeObject", role: .reader, audit: .none, namespace: .existing, level: 10, needsRuns: true, whenUnready: .leaves, isExempt: true, size: .largeAnswer, target: "namespace=1 key=3"),
-        Method("/raftoral.ObjectService/ListObjects", role: .reader, audit: .none, namespace: .existing, level: 10, needsRuns: true, whenUnready: .leaves, size: .largeAnswer, target: "namespace=1"),
+        Method("/raftoral.ObjectService/ListObjects", role: .readerOrWorker, audit: .none, namespace: .existing, level: 10, needsRuns: true, whenUnready: .leaves, size: .largeAnswer, target: "namespace=1"),
         Method("/raftoral.ObjectService/DeleteObject", role: .operator_, audit: .admin, namespace: .existing, level: 10, needsRuns: true, whenUnready: .leaves, target: "namespace=1 key=3"),
     ]
 }

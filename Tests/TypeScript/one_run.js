@@ -9,13 +9,16 @@ const { pack, unpack } = internal("wire/values");
 const { Runs } = internal("worker/runs");
 
 const EXECUTION = { workflowId: "run", runId: "5f0c7a52-93a1-4d0e-8a57-0c2f6f1b7e11" };
-const LIMITS = { historyEvents: 51_200, historyBytes: 50 << 20, pausesSteps: true };
+const LIMITS = { historyEvents: 51_200, historyBytes: 50 << 20, pausesSteps: true, hasObjects: true };
 const EVENTS_OF_COMMANDS = {
   scheduleActivityTask: "activityTaskScheduled",
   requestCancelActivityTask: "activityTaskCancelRequested",
   startTimer: "timerStarted",
   cancelTimer: "timerCanceled",
   recordMarker: "markerRecorded",
+  startChildWorkflowExecution: "startChildWorkflowExecutionInitiated",
+  cancelWorkflowExecution: "workflowExecutionCanceled",
+  failWorkflowExecution: "workflowExecutionFailed",
   completeWorkflowExecution: "workflowExecutionCompleted",
 };
 const message = (name, fields) => decode(name, encode(name, fields));
@@ -31,10 +34,11 @@ function exported(name, value) {
 
 class OneRun {
   /** `events` is the beginning of another history. */
-  constructor(events = []) {
+  constructor(events = [], workflowId = EXECUTION.workflowId, start = {}) {
+    this.execution = { ...EXECUTION, workflowId };
     this.events = [...events];
     const names = { workflowType: { name: "main" }, taskQueue: { name: "queue" }, originalExecutionRunId: EXECUTION.runId };
-    if (!events.length) this.add("workflowExecutionStarted", names);
+    if (!events.length) this.add("workflowExecutionStarted", { ...names, ...start });
   }
 
   add(kind, attributes = {}, userMetadata = undefined) {
@@ -93,7 +97,7 @@ class OneRun {
     const previousStartedEventId = this.all("workflowTaskStarted").at(-1)?.id ?? 0;
     this.add("workflowTaskScheduled");
     this.add("workflowTaskStarted");
-    const ids = { workflowExecution: EXECUTION, previousStartedEventId, startedEventId: this.events.length };
+    const ids = { workflowExecution: this.execution, previousStartedEventId, startedEventId: this.events.length };
     const task = message("PollWorkflowTaskQueueResponse", { ...ids, queries: { seen: { queryType: "seen" } } });
     task.history = { events: this.events.slice(this.runs.cache.entries.size ? previousStartedEventId : 0) };
     const { stall, completion } = await new Promise((resolve) => {
@@ -120,7 +124,8 @@ class OneRun {
         command.userMetadata,
       );
     }
-    return { answer: unpack(completion.queryResults.seen.answer) };
+    const { answer, errorMessage } = completion.queryResults.seen;
+    return { answer: answer ? unpack(answer) : new Error(errorMessage) };
   }
 }
 

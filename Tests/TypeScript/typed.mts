@@ -58,3 +58,26 @@ app.function("count", async (_, stock: Map<string, number>[]) => stock.length);
 export function wrapped<T>(body: (ctx: Context, input: T) => Promise<number>) {
   return app.function("wrapped", body);
 }
+
+declare const visit: Schema<{ last: Date | null; pages: string[] }>;
+const accounts = app.object("Account", () => ({ cents: 0, opened: new Date(0) }));
+const visitors = app.object("Visitor", () => ({ last: null, pages: [] }), { schema: visit });
+const add = accounts.method("add", async (ctx, cents: number) => (ctx.state.cents += cents));
+visitors.method("see", async ({ state, key }, when) => state.pages.push(key + when.getTime() + state.last?.getTime()), {
+  schema: day,
+});
+accounts.method("move", (ctx, to: string) =>
+  ctx.saga(async (ctx) => {
+    (await ctx.child(add.of(to), ctx.state.cents)).toFixed();
+    // @ts-expect-error
+    ctx.undoCall(add.of(to), "1");
+    // @ts-expect-error: it has no key
+    await ctx.startChild(add, 1);
+    return (await ctx.read(accounts, to)).opened.trim();
+  }),
+);
+(await add.of("ada").options({ id: "pay-7" }).call(5)).toFixed();
+// @ts-expect-error
+add.of("ada").options({ reuse: true });
+// @ts-expect-error: the key may have no state
+(await app.remoteObject<number>("Count", { queue: "other" }).read("ada")).toFixed();

@@ -3,14 +3,16 @@ import { Clients } from "./client/clients";
 import { type Body, Definition } from "./client/definition";
 import { disposable } from "./client/disposable";
 import { Limits } from "./client/limits";
+import { ClassDefinition } from "./client/objects";
 import { UsageError } from "./errors";
 import type { ConnectOptions, Duration, Schema, ServeOptions, StepOptions } from "./options";
 import { isIsolated } from "./replay/isolation";
 import { checkChoice } from "./replay/operations";
 import { checkRuntime } from "./replay/runtime";
 import type { Carried } from "./stored";
-import type { Connection, Context, DurableFunction, Signal, Stored } from "./types";
+import type { Connection, Context, DurableFunction, ObjectClass, RemoteObject, Signal, Stored } from "./types";
 import { milliseconds } from "./wire/durations";
+import { Model } from "./wire/models";
 import { STORE_LEASE_MILLISECONDS } from "./wire/references";
 import { CONNECT_OPTIONS, checkNames, Settings } from "./wire/settings";
 import { LazyWorker } from "./worker/lazy";
@@ -45,6 +47,8 @@ export class App {
   readonly onMaxAttempts: StepOptions["onMaxAttempts"];
   /** @internal */
   readonly definitions = new Map<string, Definition>();
+  /** @internal */
+  readonly classes = new Map<string, ClassDefinition>();
   /** @internal */
   readonly clients: Clients;
   /** @internal */
@@ -107,6 +111,7 @@ export class App {
     checkNames(options, ["schema", "schedule", "key", "limit", "limitPerKey"]);
     if (!name || typeof body !== "function") throw new UsageError('write app.function("name", async (ctx, input) => …)');
     if (this.definitions.has(name)) throw new UsageError(`the app '${this.queue}' has two functions '${name}': rename one`);
+    this.checkUnused(name);
     const { key, limit, limitPerKey } = options;
     if ((key ?? limitPerKey) !== undefined && typeof key !== "function") {
       throw new UsageError(`${name} needs a function as its key, such as key: (job) => job.tenant`);
@@ -123,6 +128,37 @@ export class App {
     options: { queue: string; key?: (...args: A) => string | number | bigint },
   ): DurableFunction<A, R> {
     return new Definition(this, name, options.queue, undefined, { key: options.key }) as DurableFunction<A, R>;
+  }
+
+  /**
+   * Declares a class of objects: `app.object("Account", () => ({ cents: 0 }))`. `initial` returns the state of a new key, and the
+   * defaults for fields that a stored state lacks. A synchronous `schema` checks each state, and can restore types such as `Date`.
+   *
+   * Calls are strict in any app, and their steps pause. `serve` throws `UsageError` if the server has no objects.
+   */
+  object<S>(name: string, initial: () => S): ObjectClass<Stored<S>>;
+  object<S, Initial extends S = S>(name: string, initial: () => Initial, options: { schema: Schema<S> }): ObjectClass<S>;
+  object(name: string, initial: () => unknown, options: { schema?: Schema<unknown> } = {}): unknown {
+    checkNames(options, ["schema"]);
+    if (typeof initial !== "function") throw new UsageError('write app.object("Account", () => ({ cents: 0 }))');
+    this.checkUnused(name);
+    this.checkUnserved(`the class ${name}`);
+    this.classes.set(name, new ClassDefinition(this, this.queue, new Model(name, initial, options.schema), false));
+    return this.classes.get(name);
+  }
+
+  /** Declares a class of objects that another app runs. Without `initial`, a key without a state reads as `undefined`. */
+  remoteObject<S>(name: string, options: { queue: string; initial: () => S; schema?: Schema<S> }): RemoteObject<S>;
+  remoteObject<S = unknown>(name: string, options: { queue: string; schema?: Schema<S> }): RemoteObject<S | undefined>;
+  remoteObject(name: string, options: { queue: string; initial?: () => unknown; schema?: Schema<unknown> }): unknown {
+    checkNames(options, ["queue", "initial", "schema"]);
+    return new ClassDefinition(this, options.queue, new Model(name, options.initial, options.schema), true);
+  }
+
+  /** @internal */
+  private checkUnused(name: string): void {
+    if (!this.classes.has(name) && !this.definitions.has(name)) return;
+    throw new UsageError(`the app '${this.queue}' already has a function or a class '${name}': rename one`);
   }
 
   /**
@@ -148,7 +184,7 @@ export class App {
   }
 
   /** @internal */
-  private checkUnserved(what: string): void {
+  checkUnserved(what: string): void {
     if (!this.workers.size) return;
     throw new UsageError(`${what} is declared while the app '${this.queue}' serves: import its module before serving`);
   }
@@ -207,6 +243,9 @@ export class App {
   definition(name: string): Definition {
     const found = this.definitions.get(name);
     if (found) return found;
+    if (this.classes.has(name)) {
+      throw new UsageError(`the run is no call of ${name}: terminate it, and use an id 'raftoral/object/${name}/KEY/ID'`);
+    }
     throw new UsageError(`the app '${this.queue}' has no function '${name}': all workers of a queue need the same functions`);
   }
 }

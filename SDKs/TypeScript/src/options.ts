@@ -43,6 +43,9 @@ export interface StartOptions<T = unknown> {
   signal?: readonly [Signal<unknown, T> | string, T];
 }
 
+/** The options of an object's call. An `id` belongs to its key, and acts once. A delayed call holds no key until it is due. */
+export type CallOptions = Pick<StartOptions, "id" | "delay" | "timeout" | "attributes">;
+
 export interface Payload {
   metadata?: Record<string, Uint8Array> | null;
   data?: Uint8Array | null;

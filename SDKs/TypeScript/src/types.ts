@@ -1,6 +1,6 @@
 // What functions, steps and callers can do.
 
-import type { Attempt, Duration, Logger, Schema, Signal, StartOptions, StepOptions } from "./options";
+import type { Attempt, CallOptions, Duration, Logger, Schema, Signal, StartOptions, StepOptions } from "./options";
 import type { PageOptions, RunDescription, RunFilter, RunInfo, RunPage, ScheduleHandle, Status } from "./runs";
 import type { Carried, Stored } from "./stored";
 
@@ -50,8 +50,12 @@ export interface Context {
   step<T>(name: string, body: StepBody<T>, options?: StepOptions & Undoable<Stored<T>>): Promise<Stored<T>>;
   /** Runs an activity of a Temporal worker. */
   activity<T = unknown>(name: string, args: unknown[], options: StepOptions & { queue: string; schema?: Schema<T> }): Promise<T>;
+  /** Calls an object. If the call completes despite a cancellation, it returns, and the next wait throws `Cancelled`. */
+  child<A extends unknown[], R>(fn: BoundMethod<A, R>, ...args: A): Promise<R>;
   /** Runs another function with its own history. Throws `RunFailed`. */
   child<A extends unknown[], R>(fn: DurableFunction<A, R>, ...args: A): Promise<R>;
+  /** Starts a call that outlives this run, and returns its workflow id. A method may start a call of its own key. */
+  startChild<A extends unknown[]>(fn: BoundMethod<A, unknown>, ...args: A): Promise<string>;
   /** Starts a run that outlives this one, and returns its id. */
   startChild<A extends unknown[]>(fn: DurableFunction<A, unknown>, ...args: A): Promise<string>;
   /**
@@ -59,6 +63,8 @@ export interface Context {
    * order. Throws the `RunFailed` of the first item that fails, once no item is running.
    */
   map<T, R>(fn: DurableFunction<[item: T], R>, items: Iterable<T>, options: { limit: number }): Promise<R[]>;
+  /** Returns the last stored state of a key. It is a step, so a replay gets the same state. */
+  read<S>(objects: ObjectClass<S> | RemoteObject<S>, key: string): Promise<S>;
 
   sleep(span: Duration): Promise<void>;
   /** Waits until handlers or other branches have made the condition true. */
@@ -76,6 +82,8 @@ export interface Context {
   saga<T>(block: (ctx: Context & Undo) => Promise<T>): Promise<T>;
   /** Registers a compensation with the saga of this context. Call it before the work, which may act and then fail. */
   undo(name: string, body: StepBody, options?: StepOptions): void;
+  /** Registers a call as a compensation. Call it after the awaited call that it undoes, because a failed call changes nothing. */
+  undoCall<A extends unknown[]>(fn: BoundMethod<A, unknown>, ...args: A): void;
   /** Runs `block` although this context is cancelled. No cancellation reaches it, and races and sagas wait for it. */
   cleanUp<T>(block: (ctx: Context) => Promise<T>): Promise<T>;
   /** Throws `Cancelled` if the run is cancelled, or this block has lost its race or failed. Begin queued work with it. */
@@ -139,6 +147,65 @@ export interface DurableFunction<A extends unknown[], R> {
   schedule(id: string, when: string | number, ...args: A): Promise<ScheduleHandle>;
   /** Returns a handle for the schedule with this id. Does not check that it exists. */
   scheduleHandle(id: string): ScheduleHandle;
+}
+
+/** The first argument of a method. The contexts of its blocks have the same state. */
+export interface ObjectContext<S> extends Context {
+  readonly key: string;
+  /** It is stored with the result, and only if the method returns. It may have 1 MiB. Steps and queries may only read it. */
+  state: S;
+  /** Makes `state` that of a new key. Unless the method changes it again, the key then has no stored state. */
+  clear(): void;
+  saga<T>(block: (ctx: ObjectContext<S> & Undo) => Promise<T>): Promise<T>;
+  cleanUp<T>(block: (ctx: ObjectContext<S>) => Promise<T>): Promise<T>;
+}
+
+/** Durable state for each key, with one call at a time. */
+export interface ObjectClass<S> {
+  readonly name: string;
+  /** Declares a method: `accounts.method("add", async (ctx, cents: number) => (ctx.state.cents += cents))`. */
+  method<A extends unknown[], R>(
+    name: string,
+    body: ((ctx: ObjectContext<S>, ...args: A) => Promise<R>) & Carried<A>,
+  ): Method<{ [K in keyof A]: Stored<A[K]> }, Stored<R>>;
+  /** A call whose argument does not fit `schema` fails with the type `BadArguments`. */
+  method<T, Input, R>(
+    name: string,
+    body: (ctx: ObjectContext<S>, input: T) => Promise<R>,
+    options: { schema: Schema<T, Input> },
+  ): Method<[input: Input], Stored<R>>;
+  /** Returns the last stored state, or a new one. It needs no worker, and waits for no call. */
+  read(key: string): Promise<S>;
+  /** Yields the keys that have a stored state. */
+  keys(options?: { prefix?: string }): AsyncIterableIterator<string>;
+}
+
+/** A class of objects that another app runs. */
+export interface RemoteObject<S> extends Omit<ObjectClass<S>, "method"> {
+  /** Declares one of its methods: `accounts.remoteMethod<[cents: number], number>("add")`. */
+  remoteMethod<A extends unknown[] = unknown[], R = unknown>(name: string): Method<A, R>;
+}
+
+export interface Method<A extends unknown[], R> {
+  readonly name: string;
+  /** Chooses the object. Throws `UsageError` unless the key has 1 to 256 bytes of UTF-8, without U+0000. */
+  of(key: string): BoundMethod<A, R>;
+}
+
+/** A method of one object. A function passes it to `Context.child` or `Context.startChild`. */
+export interface BoundMethod<A extends unknown[], R> {
+  readonly name: string;
+  /** Returns the method with options for its call: `add.of("ada").options({ id: "pay-7" }).call(5)`. */
+  options(options: CallOptions): BoundMethod<A, R>;
+  /** Starts a call, and waits for its result. Throws `RunFailed` if it ends without one. */
+  call(...args: A): Promise<R>;
+  /**
+   * Returns the handle of a call once it is stored. If the id exists, returns that call and ignores the arguments.
+   * Throws `CallError` with `RESOURCE_EXHAUSTED` if the key's backlog is full.
+   */
+  start(...args: A): Promise<Handle<R>>;
+  /** Returns a handle for the call with this id, or with this `Handle.id`. Does not check that it exists. */
+  handle(id: string): Handle<R>;
 }
 
 export interface Chunk {

@@ -3,6 +3,7 @@
 import random
 import subprocess
 
+import pytest
 from raftoral._wire import schema as pb
 
 from functions.sites import node_command
@@ -21,9 +22,10 @@ def node(*arguments, text=""):
     return done.stdout
 
 
-def test_the_tests_for_node_pass(program, monkeypatch):
+@pytest.mark.parametrize("topic", ["tools", "objects"])
+def test_the_tests_for_node_pass(program, monkeypatch, topic):
     monkeypatch.setenv("PATH", str(program.parent), prepend=":")
-    assert "# fail 0" in node("--test", "--test-reporter=tap", "Tests/TypeScript/tools.test.js")
+    assert "# fail 0" in node("--test", "--test-reporter=tap", f"Tests/TypeScript/{topic}.test.js")
 
 
 def test_what_calls_share_stays_unchanged():

@@ -14,7 +14,7 @@ import {
 } from "../wire/channel";
 import { convert } from "../wire/codec";
 import { RARE_PING_MILLISECONDS } from "../wire/peers";
-import { decode, encode, type Init } from "../wire/protobuf";
+import { decode, encode, has, type Init } from "../wire/protobuf";
 import { offloadReadable } from "../wire/readers";
 import { OBJECT_BYTE_COUNT_MAX } from "../wire/references";
 import {
@@ -23,6 +23,7 @@ import {
   type HistoryEvent,
   HistoryEventFilterType,
   type Messages,
+  type Payload,
   type Payloads,
   type WorkflowExecution,
 } from "../wire/schema";
@@ -73,6 +74,7 @@ export class Client {
     takesStreams: false,
     pausesSteps: false,
     finishesSteps: false,
+    hasObjects: false,
   };
   isRaftoral = false;
   /** Until then, `limits` and `isRaftoral` say nothing about the server. */
@@ -127,24 +129,60 @@ export class Client {
     this.channel.peers.pingMilliseconds = Math.max(milliseconds, this.channel.peers.pingMillisecondsMin);
   }
 
-  /** Only a fresh answer shows that the server cannot pause. Without one, it throws the error of the call. */
-  async requirePauses(chooser: string, patience: number, isBound = false): Promise<void> {
+  /** Only a fresh answer shows that the server lacks a feature. Without one, it throws the error of the call. */
+  private async offers(feature: "pausesSteps" | "hasObjects", patience: number): Promise<boolean> {
     const end = performance.now() + Math.min(patience / 2, CATCH_UP_MILLISECONDS);
-    while (!this.limits.pausesSteps) {
+    while (!this.limits[feature]) {
       const error = await this.learnLimits(Math.min(patience, this.settings.timeout));
+      // The caller's own request has not been sent.
+      if (error instanceof CallError) errorsInDoubt.delete(error);
       if (error && codeOf(error) !== "UNIMPLEMENTED") throw error;
-      if (this.limits.pausesSteps) return;
-      if (error || performance.now() > end) {
-        const [option, lack, remedy] = isBound
-          ? ["the option undo", "let a compensation wait for its step", "call the saga's undo(…) before the step"]
-          : ['onMaxAttempts: "pause"', "pause steps", 'choose "fail"'];
-        throw new UsageError(
-          `${chooser} has ${option}, but this server cannot ${lack}: ` +
-            `use a Raftoral cluster whose nodes are all newer than 0.5.0, or ${remedy}`,
-        );
-      }
+      if (this.limits[feature] || error || performance.now() > end) break;
       await sleep(100);
     }
+    return this.limits[feature];
+  }
+
+  async requirePauses(chooser: string, patience: number, isBound = false): Promise<void> {
+    if (await this.offers("pausesSteps", patience)) return;
+    const [option, lack, remedy] = isBound
+      ? ["the option undo", "let a compensation wait for its step", "call the saga's undo(…) before the step"]
+      : ['onMaxAttempts: "pause"', "pause steps", 'choose "fail"'];
+    throw new UsageError(
+      `${chooser} has ${option}, but this server cannot ${lack}: ` +
+        `use a Raftoral cluster whose nodes are all newer than 0.5.0, or ${remedy}`,
+    );
+  }
+
+  async requireObjects(user: string, patience = this.settings.timeout): Promise<void> {
+    await this.ready();
+    if (await this.offers("hasObjects", patience)) return;
+    throw new UsageError(
+      `${user} cannot be used, because this server or namespace has no objects: use a Raftoral cluster whose nodes are all ` +
+        "newer than 0.5.0, and a namespace without older workflow ids that begin with 'raftoral/object/'",
+    );
+  }
+
+  /** None if the key has no state. */
+  async readState(objectClass: string, key: string): Promise<Payload | undefined> {
+    if (!this.limits.hasObjects) await this.requireObjects(objectClass);
+    const answer = await this.ask("ReadObject", { objectClass, key });
+    if (!has(answer, "state")) return undefined;
+    const state = answer.state as Payload;
+    await this.unseal("Payload", state);
+    return state;
+  }
+
+  /** Gives an eager task to the worker. `shortcut` then has the result, if that completes the run at once. */
+  async start(
+    request: Init<RequestOf<"StartWorkflowExecution">>,
+  ): Promise<{ runId: string; isNew: boolean; shortcut?: Promise<Payloads | undefined> }> {
+    const name = "StartWorkflowExecution";
+    const data = await this.seal(name, this.encode(name, request));
+    const sent = performance.now();
+    const { runId, started, eagerWorkflowTask: task } = await this.channel.send(name, data);
+    const isEager = task.taskToken.length > 0;
+    return { runId, isNew: started || isEager, shortcut: isEager ? this.worker?.runs.takeStart(task, sent) : undefined };
   }
 
   /** With a codec, `seal` checks the size. */

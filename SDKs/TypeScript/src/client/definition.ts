@@ -117,12 +117,8 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     request.requestEagerExecution = !delay && Boolean(this.body) && client.worker?.takesStart(this);
     const write = new Write("the start of", id, reuse ? CHECK_FIRST : REPEAT_WITH_ID);
     try {
-      const name = "StartWorkflowExecution";
-      const data = await client.seal(name, client.encode(name, request));
-      const sent = performance.now();
-      const { runId, started, eagerWorkflowTask: task } = await client.channel.send(name, data);
-      if (task.taskToken.length) return new RunHandle(this, id, client, runId, client.worker?.runs.takeStart(task, sent));
-      if (started || !this.chosen.id) return new RunHandle(this, id, client, runId);
+      const { runId, isNew, shortcut } = await client.start(request);
+      if (isNew || !this.chosen.id) return new RunHandle(this, id, client, runId, shortcut);
       return this.join(client, id, runId, ID_REMEDY).catch(write.failAfterAnswer);
     } catch (error) {
       if (codeOf(error) === "ALREADY_EXISTS") return this.join(client, id, "", ID_REMEDY).catch(write.failAfterAnswer);

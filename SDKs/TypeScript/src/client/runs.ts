@@ -2,6 +2,7 @@
 
 import { UsageError } from "../errors";
 import { pathText } from "../wire/json";
+import { calledKey } from "../wire/object-ids";
 import { FORMAT_2, newFormOf } from "../wire/rules";
 import * as api from "../wire/schema";
 import { type Client, codeOf } from "./client";
@@ -26,6 +27,8 @@ export async function checkOwner(
   remedy: string,
 ): Promise<void> {
   const { workflowId } = run.execution;
+  // The id of a call names its class, which may have moved to another queue.
+  if (run.type.name === name && calledKey(workflowId, name) !== undefined) return;
   const fits = (one?: api.WorkflowExecutionInfo): boolean => one?.type.name === name && one.taskQueue === queue;
   if (fits(run) || fits(await findRun(client, workflowId, run.firstRunId))) return;
   throw new UsageError(

@@ -4,6 +4,8 @@ import { Cancelled, TimedOut } from "../errors";
 import type { Duration, Logger, Schema, StepOptions } from "../options";
 import type { Context, Racer, Signal, StepBody, Undo } from "../types";
 import { milliseconds } from "../wire/durations";
+import type { Model } from "../wire/models";
+import { checkKey } from "../wire/object-ids";
 import { CommandType, ParentClosePolicy } from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { put, sizeOf } from "../wire/values";
@@ -11,6 +13,8 @@ import type { Startable } from "./host";
 import { digest, uuid5 } from "./ids";
 import { Batches } from "./maps/batches";
 import { planMap } from "./maps/plan";
+import { isCallable, PlannedCall, Read } from "./objects/calls";
+import type { Holder } from "./objects/holder";
 import { type Branch, Operation } from "./operation";
 import { Activity, CancelRequest, Child, checkOptions, checkStep, Step, Wait } from "./operations";
 import { checkTakesContext, innermost, ownerOf } from "./ownership";
@@ -35,6 +39,7 @@ const WAITS: Record<Call, boolean> = {
   child: true,
   startChild: true,
   map: true,
+  read: true,
   sleep: true,
   until: true,
   receive: true,
@@ -46,6 +51,7 @@ const WAITS: Record<Call, boolean> = {
   waitForUpdates: true,
   now: true,
   undo: false,
+  undoCall: false,
   throwIfCancelled: false,
   onQuery: false,
   onUpdate: false,
@@ -73,18 +79,18 @@ function callable(context: Context, undo: Undo): Context & Undo {
   }) as Context & Undo;
 }
 
-export class RunContext implements Context {
+class RunContext implements Context {
   readonly #run: Run;
   /** Of its block. The function's own context has none. */
   readonly #scope: Branch | undefined;
-  readonly #contextOf: ContextOf = (scope) => new RunContext(this.#run, scope);
+  readonly #contextOf: ContextOf = (scope) => newContext(this.#run, scope);
   readonly #bound: Partial<Record<Call, Handler>> = {};
 
   // Each call first checks that the function itself makes it. It is bound on demand, so that a function can take `{ step }`.
   static {
     for (const [name, waits] of Object.entries(WAITS) as [Call, boolean][]) {
       const method = RunContext.prototype[name] as Handler;
-      const isOwned = waits || name === "undo" || name === "throwIfCancelled";
+      const isOwned = waits || name === "undo" || name === "undoCall" || name === "throwIfCancelled";
       Object.defineProperty(RunContext.prototype, name, {
         get(this: RunContext): Handler | undefined {
           this.#bound[name] ??= (...args) =>
@@ -161,13 +167,15 @@ export class RunContext implements Context {
 
   #beginChild(fn: unknown, args: unknown[], isAwaited: boolean): Promise<never> {
     const run: Run = this.#run;
-    if (!isStartable(fn)) run.refuse("a child is what app.function or app.remote returns: run other code with ctx.step");
+    if (isCallable(fn)) return new PlannedCall(run, fn, args, isAwaited ? "await" : "start").begin().promise;
+    if (!isStartable(fn))
+      run.refuse("a child is what app.function or app.remote returns, or method.of(key): run other code with ctx.step");
     const control = run.nextId(`child ${fn.name}`);
     // The parent's own id would grow with each generation. A reset starts a child with a generated id again.
     const { id = `${fn.name}-${uuid5(run.originalId, control)}`, reuse = !fn.chosen.id, delay, signal } = fn.chosen;
     if (delay || signal) run.refuse("a child can have no delay or signal: sleep before it, or send the signal after its start");
     const input = run.store(args, `the input of ${fn.name}`);
-    const header = run.headerFor(run.nextId(`keys ${fn.name} ${fn.chosen.id ?? ""} ${digest(input)}`));
+    const header = run.headerFor(run.nextId(`keys ${fn.name} ${fn.chosen.id ?? ""} ${digest(input)}`), isAwaited);
     if (fn.body) run.markFormat(header, input);
     const parentClosePolicy = isAwaited ? ParentClosePolicy.REQUEST_CANCEL : ParentClosePolicy.ABANDON;
     const fields = fn.startFields(id, input, reuse, run.childKey(fn, args));
@@ -180,9 +188,17 @@ export class RunContext implements Context {
 
   map(fn: unknown, items: Iterable<unknown>, options: { limit: number }): Promise<never> {
     const run: Run = this.#run;
+    if (isCallable(fn)) run.refuse(`ctx.map cannot run the method ${fn.name}: map a function that calls it with ctx.child`);
     if (!isStartable(fn))
       run.refuse("ctx.map runs a durable function for each item: declare one with app.function, and call ctx.step there");
     return new Batches(run, planMap(run, fn, items, options)).open();
+  }
+
+  read(objects: unknown, key: string): Promise<never> {
+    const { model = this.#run.refuse("ctx.read needs what app.object or app.remoteObject returns") }: { model?: Model } =
+      Object(objects);
+    checkKey(model.name, key);
+    return new Read(this.#run, model, key).promise;
   }
 
   sleep(span: Duration): Promise<void> {
@@ -247,7 +263,14 @@ export class RunContext implements Context {
 
   undo(name: string, body: StepBody, options: StepOptions = {}): void {
     checkStep(this.#run, name, body, options);
-    if (!this.#scope?.isClosed()) sagaFor(this.#run, this.#scope, `ctx.undo("${name}")`).add(name, body, options);
+    if (!this.#scope?.isClosed() || this.#run.isSpared())
+      sagaFor(this.#run, this.#scope, `ctx.undo("${name}")`).add(name, body, options);
+  }
+
+  undoCall(fn: unknown, ...args: unknown[]): void {
+    const run: Run = this.#run;
+    if (!isCallable(fn)) run.refuse("ctx.undoCall needs a method with its key, as in ctx.undoCall(add.of(key), cents)");
+    sagaFor(run, this.#scope, `ctx.undoCall(${fn.name})`).addCall(new PlannedCall(run, fn, args, "undo"));
   }
 
   cleanUp<T>(block: (ctx: Context) => Promise<T>): Promise<T> {
@@ -258,6 +281,7 @@ export class RunContext implements Context {
     const scope = this.#run.scope();
     if (!(scope ? scope.isCancelled || scope.isCancelledAbove() : this.#run.isCancelRequested)) return;
     scope?.noteCancelled();
+    this.#run.noteTold(scope);
     throw new Cancelled("the work was cancelled");
   }
 
@@ -268,7 +292,7 @@ export class RunContext implements Context {
   onUpdate(name: string, handler: unknown, options: { validator?: unknown; context?: boolean } = {}): void {
     const [run, given] = [this.#run, handler as Handler];
     checkNames(options, ["validator", "context"]);
-    const call: Handler = options.context ? (...args) => given(new RunContext(run, run.scope()), ...args) : given;
+    const call: Handler = options.context ? (...args) => given(newContext(run, run.scope()), ...args) : given;
     run.ownUpdates().register(name, innermost(run, this.#scope), call, options.validator as Handler);
   }
 
@@ -325,10 +349,39 @@ export class RunContext implements Context {
   /** It does not throw, because a `catch` in JavaScript takes everything. */
   continueAsNew(...args: unknown[]): never {
     const run = this.#run;
+    if (run.holder) run.refuse("a method cannot continue as new: start the next call with ctx.startChild, and return");
     if (run.updates?.runningCount)
       run.refuse("the next run would lack what a running update still changes: first await ctx.waitForUpdates()");
     run.nextKey = run.keyOf(run.host.app.definition(run.name), args);
     run.continuation = run.store(args, "the input of the next run");
     return run.continuation as never;
   }
+}
+
+class MethodContext extends RunContext {
+  readonly #holder: Holder;
+  readonly key: string;
+  readonly clear: () => void;
+
+  constructor(run: Run, holder: Holder, scope?: Branch) {
+    super(run, scope);
+    this.#holder = holder;
+    this.key = holder.key;
+    this.clear = () => {
+      run.checkAccess();
+      holder.clear();
+    };
+  }
+
+  get state(): unknown {
+    return this.#holder.state;
+  }
+
+  set state(value: unknown) {
+    this.#holder.state = value;
+  }
+}
+
+export function newContext(run: Run, scope?: Branch): Context {
+  return run.holder ? new MethodContext(run, run.holder, scope) : new RunContext(run, scope);
 }

@@ -2,10 +2,10 @@
 
 import { RunFailed, StepFailed } from "../errors";
 import { ending, errorOf } from "../wire/failures";
-import { STREAM_SIGNAL } from "../wire/names";
+import { STATE_NAME, STREAM_SIGNAL } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
-import { RunContext } from "./context";
+import { newContext } from "./context";
 import { batchFunction } from "./maps/batch";
 import { MAP_NAME } from "./maps/messages";
 import type { Operation } from "./operation";
@@ -102,7 +102,8 @@ const HANDLERS: Handlers = {
     }
     inheritProgress(run, event.memo);
     const { name } = event.workflowType;
-    run.start(event, new RunContext(run), name === MAP_NAME ? batchFunction(run) : run.host.app.definition(name));
+    if (run.holder) run.start(event, newContext(run), { declared: {} });
+    else run.start(event, newContext(run), name === MAP_NAME ? batchFunction(run) : run.host.app.definition(name));
   },
   workflowTaskStarted(run, event) {
     run.isLong = event.suggestContinueAsNew;
@@ -113,6 +114,7 @@ const HANDLERS: Handlers = {
   },
   workflowExecutionSignaled(run, event, id) {
     if (event.signalName === STREAM_SIGNAL || event.signalName === WAKE_SIGNAL) return;
+    if (run.holder && event.signalName === STATE_NAME) return;
     if (event.signalName === MAP_NAME) return run.ownMaps().receive(event.input);
     run.signals.add(event.signalName, id, event.input.payloads[0]);
     run.wake();
@@ -147,7 +149,7 @@ const HANDLERS: Handlers = {
   },
 
   startChildWorkflowExecutionInitiated(run, event, id) {
-    match<Child>(run, event.control, id).workflowId = event.workflowId;
+    match<Child>(run, event.control, id).noteRecord(event.workflowId);
   },
   childWorkflowExecutionStarted(run, event) {
     const child = run.recorded.get(event.initiatedEventId) as Child | undefined;

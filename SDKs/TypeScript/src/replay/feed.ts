@@ -1,17 +1,19 @@
 // Gives a run the events of its history, one at a time, and lets the code run until it is blocked after each.
 // A live run takes the same path as a replay, so races have the same winner.
 
+import { calledKey } from "../wire/object-ids";
 import { FORMAT_2, PIN_MARKER, STRICT } from "../wire/rules";
 import { EventType, type HistoryEvent } from "../wire/schema";
 import { encodingOf, take, unpack } from "../wire/values";
 import { apply } from "./events";
 import { rulesOf } from "./formats";
 import { PATCH_MARKER, SEEN_MARKER, UNFIT_MARKER, WAIT_MARKER } from "./markers";
+import { grantIn, Holder } from "./objects/holder";
 import type { PatchRecord } from "./patches";
 import type { Run } from "./run";
 import { Seen, type SeenRecord } from "./seen";
 import { WAKE_SIGNAL } from "./signals";
-import { Verdict } from "./verdict";
+import { isOwnEnd, Verdict } from "./verdict";
 
 const { MARKER_RECORDED, WORKFLOW_TASK_SCHEDULED, WORKFLOW_TASK_STARTED, WORKFLOW_TASK_COMPLETED } = EventType;
 // The pauses within one workflow task. Its further events follow at once.
@@ -28,12 +30,25 @@ function readMarker(run: Run, { eventId, userMetadata: { summary }, markerRecord
   if (markerName === WAIT_MARKER) run.recordedWaits = encodingOf(summary) ? String(take(summary)) : "";
 }
 
+/** A method begins with the first event, as a function does, but its state comes with a later one. */
+function holderOf(run: Run, events: HistoryEvent[]): Holder | undefined {
+  const { name } = events[0].workflowExecutionStartedEventAttributes.workflowType;
+  const key = calledKey(run.workflowId, name);
+  const served = key && run.host.app.classes.get(name);
+  if (!key || !served) return undefined;
+  const state = grantIn(events);
+  if (!state) run.refuse("the call has not got its key: it still waits for that, or its server or namespace has no objects");
+  return new Holder(run, served, key, state.payloads[0]);
+}
+
 /** The code of a workflow task runs before the events that record its rules and its markers. */
 function lookAhead(run: Run, events: HistoryEvent[]): void {
   const [recorded] = events
     .filter((event) => event.eventType === WORKFLOW_TASK_COMPLETED)
     .map((event) => rulesOf(event.workflowTaskCompletedEventAttributes.sdkMetadata.langUsedFlags));
-  run.rules = recorded ?? (run.host.app.isStrict ? STRICT : FORMAT_2);
+  run.holder = holderOf(run, events);
+  run.isClosed = recorded !== undefined && isOwnEnd(events[events.length - 1]);
+  run.rules = recorded ?? (run.host.app.isStrict || run.holder ? STRICT : FORMAT_2);
   if (run.rules.format > 1) run.seen = new Seen();
   for (const event of events) if (event.eventType === MARKER_RECORDED) readMarker(run, event);
 }

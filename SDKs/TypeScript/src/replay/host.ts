@@ -1,9 +1,10 @@
 // What a run needs of the layers above it.
 
-import type { Logger, Schema, StartOptions, StepOptions } from "../options";
+import type { CallOptions, Logger, Schema, StartOptions, StepOptions } from "../options";
 import type { Context } from "../types";
+import type { Model } from "../wire/models";
 import type { Init } from "../wire/protobuf";
-import type { Payloads, StartWorkflowExecutionRequest } from "../wire/schema";
+import type { Payload, Payloads, StartWorkflowExecutionRequest } from "../wire/schema";
 
 /** What `app.function` or `app.remote` returns. Only the former has a body. */
 export interface Startable {
@@ -13,6 +14,22 @@ export interface Startable {
   readonly chosen: StartOptions;
   keyOf(args: readonly unknown[]): string | undefined;
   startFields(workflowId: string, input?: Payloads, mayRepeat?: boolean, key?: string): Init<StartWorkflowExecutionRequest>;
+}
+
+/** What `app.object` returns. */
+export interface ServedClass {
+  readonly model: Model;
+  readonly methods: ReadonlyMap<string, { body: NonNullable<Startable["body"]>; schema?: Schema<unknown> }>;
+}
+
+/** What `method.of(key)` returns. */
+export interface Callable {
+  readonly name: string;
+  readonly key: string;
+  readonly objectId: string;
+  readonly chosen: CallOptions;
+  inputOf(args: Payloads): Payloads;
+  callFields(id: string, input: Payloads): Init<StartWorkflowExecutionRequest>;
 }
 
 export interface Limits {
@@ -28,10 +45,15 @@ export interface Host {
     readonly lease: number;
     readonly isStrict: boolean;
     readonly onMaxAttempts: StepOptions["onMaxAttempts"];
+    readonly classes: ReadonlyMap<string, ServedClass>;
     definition(name: string): Startable;
     readonly clients: { inStepOf<T>(worker: object, body: () => T): T };
   };
   readonly logger: Logger;
-  readonly client?: { readonly limits: Limits; learnLimits(): unknown };
+  readonly client?: {
+    readonly limits: Limits;
+    learnLimits(): unknown;
+    readState(className: string, key: string): Promise<Payload | undefined>;
+  };
   checked(packed: Payloads, what: string): Payloads;
 }

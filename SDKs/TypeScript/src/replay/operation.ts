@@ -4,6 +4,7 @@ import { Cancelled, ignore } from "../errors";
 import type { Schema } from "../options";
 import type { Init } from "../wire/protobuf";
 import type { Command, Payloads } from "../wire/schema";
+import type { Cancellation } from "./cancellations";
 import type { Moment } from "./ids";
 import type { ResultKind } from "./room";
 
@@ -45,9 +46,12 @@ export class Operation {
   /** Of the event that records its command. */
   eventId = 0;
   isUnwanted = false;
+  cancellation?: Cancellation;
   /** Whether it ends by itself, and counts toward the run's open work. */
   isWork = true;
   isStep = false;
+  /** A call of an object. */
+  isCall = false;
   /** A map has begun it, cancels it, and checks its own replay. After a repair, it begins items that the failure has held back. */
   isPart = false;
   /** Whether this process has called its body. */
@@ -83,9 +87,10 @@ export class Operation {
   }
 
   /** Once work is recorded, its caller gets `Cancelled` only with its end. */
-  cancel(): void {
+  cancel(cancellation?: Cancellation): void {
     if (this.isUnwanted || this.isPart || !this.run.open.has(this.id)) return;
     this.isUnwanted = true;
+    this.cancellation = cancellation;
     if (!this.eventId || !this.isWork) this.end();
     if (this.eventId) this.run.unwanted.add(this);
   }
@@ -95,7 +100,10 @@ export class Operation {
     if (!this.run.open.delete(this.id)) return;
     if (this.run.unsent.size) this.run.unsent.delete(this);
     this.run.wake(this.moment);
-    if (this.isUnwanted) this.scope?.noteCancelled();
+    if (this.isUnwanted) {
+      this.scope?.noteCancelled();
+      this.cancellation?.told.add(this.run.moment.last);
+    }
     if (this.isUnwanted || error) {
       this.promise.catch(ignore);
       this.reject(this.isUnwanted ? new Cancelled(`${this.id} was cancelled`) : error);

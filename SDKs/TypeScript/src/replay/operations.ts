@@ -9,6 +9,7 @@ import type { Init } from "../wire/protobuf";
 import { type Command, CommandType, type Payloads, type ScheduleActivityTaskCommandAttributes } from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { bytesOf, labelled } from "../wire/values";
+import type { Cancellation } from "./cancellations";
 import { type StepID, storable } from "./ids";
 import { Operation } from "./operation";
 import { type Policy, policyOf } from "./policies";
@@ -62,7 +63,7 @@ export class Activity extends Operation {
   ) {
     const { attempts, timeout, backoff, backoffMax } = options;
     const queue = options.queue ?? run.queue;
-    const onMaxAttempts = options.onMaxAttempts ?? run.host.app.onMaxAttempts;
+    const onMaxAttempts = options.onMaxAttempts ?? run.onMaxAttempts;
     const attributes = {
       activityId: id,
       activityType: { name: storable(name) },
@@ -136,8 +137,8 @@ export class Step extends Activity {
     super.complete(result);
   }
 
-  cancel(): void {
-    if (!this.isCompensation) super.cancel();
+  cancel(cancellation?: Cancellation): void {
+    if (!this.isCompensation) super.cancel(cancellation);
   }
 }
 
@@ -150,6 +151,10 @@ export class Child extends Operation {
   workflowId = "";
   isAwaited = true;
   isStarted = false;
+
+  noteRecord(workflowId: string): void {
+    this.workflowId = workflowId;
+  }
 
   noteStart(_runId: string): void {
     this.isStarted = true;

@@ -36,7 +36,13 @@ export function ownerOf(run: RunState, called: Branch | undefined, method: strin
     if (!scope.hasEnded || scope.isCancelled) refuseOuterContext(run, callText(method, subject));
   }
   // A limiter's queue continues in a `finally`, as a clean-up does. One must not run, and the other must not be skipped.
-  if (called?.knowsItsLoss() && method !== "cleanUp" && method !== "throwIfCancelled") {
+  if (
+    called?.knowsItsLoss() &&
+    method !== "cleanUp" &&
+    method !== "throwIfCancelled" &&
+    method !== "undoCall" &&
+    !run.isSpared()
+  ) {
     run.refuse(
       `${callText(method, subject)} is called in a branch that has lost its race. If it must still run, put it into ` +
         "ctx.cleanUp(async (ctx) => …). If not, as in a limiter's callback or after a `catch`, first call ctx.throwIfCancelled()",

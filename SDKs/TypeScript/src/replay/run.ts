@@ -1,11 +1,12 @@
 // One run in a worker: how its function begins, what it answers, and how it ends.
 
-import { Cancelled, intended, UsageError } from "../errors";
+import { Cancelled, Failed, intended, UsageError } from "../errors";
 import type { Context } from "../types";
 import { KEYS_HEADER, SIGNALS_HEADER, TRACE_HEADER } from "../wire/codec";
 import { failureOf } from "../wire/failures";
 import { keyAttribute, storedKey } from "../wire/flow-keys";
-import { FORMAT_HEADER } from "../wire/names";
+import { FORMAT_HEADER, HELD_HEADER } from "../wire/names";
+import { objectIdOf } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
 import { hasNotes } from "../wire/rules";
 import * as api from "../wire/schema";
@@ -14,6 +15,7 @@ import type { Startable } from "./host";
 import { digest, uuid5 } from "./ids";
 import { MapState } from "./maps/messages";
 import { brief, marker, SEEN_MARKER, summarized, WAIT_MARKER } from "./markers";
+import type { Holder } from "./objects/holder";
 import { Wait } from "./operations";
 import { Patches } from "./patches";
 import { IO_REMEDY } from "./scheduler";
@@ -32,6 +34,12 @@ export class Run extends RunState {
   /** The search attributes that the next run inherits. */
   readonly attributes: Record<string, api.Payload> = {};
   updates?: Updates;
+  holder?: Holder;
+  /** The objects whose keys it or a waiting ancestor holds. */
+  heldKeys?: string[];
+  /** The ids of recorded calls for which today's code derives others, with their events. */
+  takenCallIds?: Map<string, number>;
+  private stateMarker?: Init<api.Command>;
   private maps?: MapState;
   /** The id by which its parent knows it, also after a reset. */
   firstRunId = "";
@@ -50,7 +58,7 @@ export class Run extends RunState {
 
   start(started: api.WorkflowExecutionStartedEventAttributes, context: Context, fn: Pick<Startable, "body" | "declared">): void {
     const { body, declared } = fn;
-    const { [TRACE_HEADER]: trace, [SIGNALS_HEADER]: carried, [KEYS_HEADER]: keys } = started.header.fields;
+    const { [TRACE_HEADER]: trace, [SIGNALS_HEADER]: carried, [KEYS_HEADER]: keys, [HELD_HEADER]: held } = started.header.fields;
     // A retry, a cron schedule and a copied start repeat the headers of another run.
     const isFresh = started.initiator <= api.ContinueAsNewInitiator.WORKFLOW;
     const isOwn = isFresh && (started.continuedExecutionRunId || started.parentInitiatedEventId);
@@ -62,12 +70,18 @@ export class Run extends RunState {
     this.flowKey = storedKey(started.searchAttributes);
     if (trace) this.header = { fields: { [TRACE_HEADER]: trace } };
     if (isOwn && carried) this.signals.inherit(carried);
-    const args = this.rules.unpackAll(started.input);
+    if (isOwn && held) this.heldKeys = take(held) as string[];
+    const { holder } = this;
+    if (holder) {
+      this.heldKeys = [...(this.heldKeys ?? []), objectIdOf(this.name, holder.key)];
+      this.onMaxAttempts = "pause";
+    }
+    const args = holder ? [] : this.rules.unpackAll(started.input);
     const reading = { pins: this, key: "input" };
     const main = async (): Promise<void> => {
       try {
         if (declared.schema) args[0] = await this.rules.validated(args[0], declared.schema, `the input of ${this.name}`, reading);
-        this.finish({ value: await body?.(context, ...args) });
+        this.finish({ value: await (holder ? holder.perform(context, started.input) : body?.(context, ...args)) });
       } catch (error) {
         this.finish({ error });
       }
@@ -116,7 +130,15 @@ export class Run extends RunState {
     const handler = this.queries.get(queryType);
     if (!handler && queryType === STACK_QUERY) return pack(this.stack());
     if (!handler) throw new UsageError(`the function has no query '${queryType}' now, but [${[...this.queries.keys()]}]`);
-    const answer = this.inspect(handler, this.rules.unpackAll(queryArgs));
+    let answer: unknown;
+    let intrusion: Error | undefined;
+    this.holder?.beginReading();
+    try {
+      answer = this.inspect(handler, this.rules.unpackAll(queryArgs));
+    } finally {
+      intrusion = this.holder?.endReading();
+    }
+    if (intrusion) throw intrusion;
     const what = `the answer to ${queryType}`;
     return this.host.checked(this.rules.pack([answer], what, this.logger), what);
   }
@@ -135,6 +157,7 @@ export class Run extends RunState {
     const isOver = this.hasEnded();
     const record = this.seen.flush(this.rules.isStrict && !isOver ? this.unsent.size : 0);
     const markers = record ? [marker(SEEN_MARKER, { seen: { payloads: [JSON_PLAIN(bytesOf(JSON.stringify(record)))] } })] : [];
+    if (this.stateMarker) markers.push(this.stateMarker);
     // A server sees timers and work by itself.
     if (isOver || this.open.size > this.polled.size) return markers;
     const waits = [...this.polled].filter((one): one is Wait => one instanceof Wait && one.signalName !== undefined);
@@ -163,6 +186,10 @@ export class Run extends RunState {
       // A request to cancel does not pass to the next run.
       if (this.continuation) return this.isCancelRequested ? cancellation : this.nextRun(this.continuation);
       const result = this.store([outcome.value], `the result of ${this.name}`);
+      // Handlers and clean-ups may change the state after the method has returned.
+      const written = this.holder && this.hasEnded() ? this.holder.write() : undefined;
+      if (written instanceof Failed) return this.commandFor({ error: written });
+      this.stateMarker = written;
       return { commandType: api.CommandType.COMPLETE_WORKFLOW_EXECUTION, completeWorkflowExecutionCommandAttributes: { result } };
     }
     const cause = intended(outcome.error);
@@ -179,8 +206,10 @@ export class Run extends RunState {
   }
 
   /** For a child or the next run. If a reset or a restore starts that again under this name, it has the same keys. */
-  headerFor(name: string): api.Header {
-    return { fields: { ...this.header?.fields, [KEYS_HEADER]: put(uuid5(this.originalId, name)) } };
+  headerFor(name: string, isAwaited = true): api.Header {
+    const fields: api.Header["fields"] = { ...this.header?.fields, [KEYS_HEADER]: put(uuid5(this.originalId, name)) };
+    if (isAwaited && this.heldKeys) fields[HELD_HEADER] = put(this.heldKeys);
+    return { fields };
   }
 
   /** Keeps a new run of the app's own function from workers that would misread it or a later reference, or would not be strict. */

@@ -4,7 +4,7 @@ import { Failed, ignore, intended, UsageError } from "../errors";
 import type { Schema, StepOptions } from "../options";
 import type { Attempt, StepBody, Undo } from "../types";
 import type { StepID } from "./ids";
-import type { Branch } from "./operation";
+import type { Branch, Operation } from "./operation";
 import { checkStep, Step } from "./operations";
 import { refuseOuterContext } from "./ownership";
 import { Scope } from "./scopes";
@@ -23,6 +23,12 @@ export interface Compensation {
   saga?: Saga;
   /** The step that has it as its option `undo`. */
   bound?: Step;
+}
+
+/** A call of an object as a compensation. */
+interface UndoingCall {
+  serial: number;
+  call: { begin(): Operation };
 }
 
 export type BoundUndo = (attempt: Attempt, result: never) => unknown;
@@ -60,7 +66,7 @@ export function boundStep(
   const saga = sagaFor(run, called, `the step ${name} with the option undo`);
   const [undone, id] = [run.stepId(name), run.stepId(`undo ${name}`)];
   run.offerKey(undone);
-  const choice = run.host.app.onMaxAttempts ?? "pause";
+  const choice = run.onMaxAttempts ?? "pause";
   const step = new Step(run, undone, name, body, { ...given, onMaxAttempts: given.onMaxAttempts ?? choice });
   step.schema = given.schema;
   step.bind();
@@ -88,7 +94,11 @@ export function boundStep(
 }
 
 export class Saga extends Scope {
-  readonly compensations: Compensation[] = [];
+  readonly compensations: (Compensation | UndoingCall)[] = [];
+
+  addCall(call: UndoingCall["call"]): void {
+    this.compensations.push({ call, serial: ++this.run.stepIds.count });
+  }
 
   add(name: string, body: StepBody, options: StepOptions): void {
     const { run } = this;
@@ -104,7 +114,7 @@ export class Saga extends Scope {
     const start = run.moment;
     const undo: Undo = (name, body, options = {}) => {
       checkStep(run, name, body, options);
-      if (this.isClosed()) return;
+      if (this.isClosed() && !run.isSpared()) return;
       if (!this.contains(run.scope()) || !run.sagas.has(this)) {
         run.refuse(
           "undo works only within the block of its saga: give a handler or a later branch a saga of its own. " +
@@ -115,7 +125,8 @@ export class Saga extends Scope {
     };
     try {
       const result = await new Promise<T>((resolve, reject) => {
-        run.sagas.set(this, () => reject(this.cancellation("the saga was left behind")));
+        const abandon = (): void => reject(this.cancellation("the saga was left behind"));
+        run.sagas.set(this, () => (this.awaitsCall() ? this.stopCalls().then(abandon) : abandon()));
         this.enter(() => block(undo)).then(resolve, reject);
       });
       // If an enclosing saga fails later, it undoes this block, too.
@@ -123,7 +134,8 @@ export class Saga extends Scope {
       while (outer && !(outer instanceof Saga)) outer = outer.parent;
       outer?.compensations.push(...this.compensations);
       // This block may be in a branch that has outlived the enclosing one.
-      if (outer && !run.sagas.has(outer)) openSaga(outer)?.compensations.push(...this.compensations.filter((one) => one.bound));
+      if (outer && !run.sagas.has(outer))
+        openSaga(outer)?.compensations.push(...this.compensations.filter((one) => "call" in one || one.bound));
       return result;
     } catch (error) {
       const cause = intended(error);
@@ -141,16 +153,30 @@ export class Saga extends Scope {
     }
   }
 
+  private awaitsCall(): boolean {
+    return this.operations().some((operation) => operation.isCall);
+  }
+
+  /** The block's last call may complete all the same. Then the block has succeeded, and nothing must be undone. */
+  private stopCalls(): Promise<void> {
+    if (!this.isCancelled) this.run.cancelAll(this.operations(), this);
+    return this.run.until(() => !this.awaitsCall());
+  }
+
+  private stepOf({ id, name, body, options, variables, undone, bound }: Compensation): Step | undefined {
+    // A step that was never scheduled cannot have acted.
+    if (bound && !bound.eventId) return undefined;
+    return Object.assign(new Step(this.run, id, name, body, options, undone), { isCompensation: true, variables });
+  }
+
   private async compensate(cause: Error): Promise<void> {
     const [failures, wasCancelled] = [new Map<string, Failed>(), this.isCancelledAbove()];
     // `Promise.all` leaves the other branches running, and none of them may act after its compensation.
     await this.stop();
     const newestFirst = [...this.compensations].sort((one, other) => other.serial - one.serial);
-    for (const { id, name, body, options, variables, undone, bound } of newestFirst) {
-      // A step that was never scheduled cannot have acted.
-      if (bound && !bound.eventId) continue;
-      const step = Object.assign(new Step(this.run, id, name, body, options, undone), { isCompensation: true, variables });
-      await step.promise.catch((error: Failed) => failures.set(`${step.id}: ${error.type}: ${error.message}`, error));
+    for (const one of newestFirst) {
+      const work = "call" in one ? one.call.begin() : this.stepOf(one);
+      if (work) await work.promise.catch((error: Failed) => failures.set(`${work.id}: ${error.type}: ${error.message}`, error));
     }
     if (failures.size) {
       const message = `${cause.message}; these compensations have failed: ${[...failures.keys()].join("; ")}`;

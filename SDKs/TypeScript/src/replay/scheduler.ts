@@ -1,9 +1,10 @@
 // When the code of a run may execute: from an event of its history until it is blocked, and never after it has stalled.
 
 import { ignore, UsageError } from "../errors";
+import { Cancellation } from "./cancellations";
 import type { Moment } from "./ids";
 import { isIsolated, isolated } from "./isolation";
-import type { Operation } from "./operation";
+import type { Branch, Operation } from "./operation";
 import { absorbRejections, blocked, releaseRejections, takeTicks } from "./runtime";
 
 // Waits that end between two events. A function that has more is in a busy loop.
@@ -26,6 +27,8 @@ export abstract class Scheduler {
   isAwake = false;
   /** Is told once if something other than the history has continued the code. No workflow task is under way then. */
   onDisturbed?: (error: Error) => void;
+  /** The call of an object watches its state while its code is blocked. */
+  abstract holder?: { noteAwake(): void; noteBlocked(): void; beginReading(): void; endReading(): Error | undefined };
   protected isActive = false;
   private isReadOnly = false;
   /** All rejections share it, because each new error would walk the promises of a retrying loop for its stack. */
@@ -38,6 +41,7 @@ export abstract class Scheduler {
 
   /** Says that the code is about to continue. */
   wake(cause = this.moment): void {
+    this.holder?.noteAwake();
     const number = this.moment.last + 1;
     this.moment = { first: number, last: number, cause };
     this.isAwake = true;
@@ -60,8 +64,9 @@ export abstract class Scheduler {
   }
 
   /** One at a time, so that each branch continues in a moment of its own. */
-  cancelAll(operations: Iterable<Operation>): void {
-    for (const operation of operations) this.whenBlocked(() => operation.cancel());
+  cancelAll(operations: Iterable<Operation>, scope?: Branch): void {
+    const cancellation = new Cancellation(this.moment.last, scope);
+    for (const operation of operations) this.whenBlocked(() => operation.cancel(cancellation));
   }
 
   /** Runs the code until it is blocked, and ends one wait at a time until none is due. */
@@ -79,6 +84,7 @@ export abstract class Scheduler {
       this.stall(error);
     }
     this.isActive = false;
+    this.holder?.noteBlocked();
     if (this.mistake) throw this.mistake;
   }
 

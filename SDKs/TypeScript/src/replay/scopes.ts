@@ -45,6 +45,7 @@ export class Scope implements Branch {
   /** The error with which its code learns of a cancellation. */
   cancellation(message: string, options?: { cause: unknown }): Cancelled {
     this.noteCancelled();
+    this.run.noteTold(this);
     return new Cancelled(message, options);
   }
 
@@ -70,12 +71,12 @@ export class Scope implements Branch {
     await run.until(() => true);
     // A second cancellation would hit the steps that clean up after the first.
     const isFirst = this.wasCancelledAbove || !this.isCancelledAbove();
-    if (isFirst) run.cancelAll(this.operations());
+    if (isFirst) run.cancelAll(this.operations(), this);
     if (isFirst && hasLost && run.rules.isStrict) this.loss = "untold";
     this.isCancelled = true;
     await run.until(() => isClean() && !this.operations().some((operation) => operation.isWork));
     this.hasStopped = true;
-    run.cancelAll(this.operations());
+    run.cancelAll(this.operations(), this);
     for (const saga of sagas()) run.sagas.get(saga)?.();
     await run.until(() => isClean() && !sagas().length);
   }

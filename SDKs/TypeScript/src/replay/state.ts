@@ -8,11 +8,13 @@ import type { Init } from "../wire/protobuf";
 import { FORMAT_1, notesOf, PIN_MARKER, type Pins } from "../wire/rules";
 import type * as api from "../wire/schema";
 import { pack, sizeOf } from "../wire/values";
+import type { Cancellation } from "./cancellations";
 import type { Host, Startable } from "./host";
 import { type StepID, StepIDs } from "./ids";
 import { isIsolated } from "./isolation";
 import { followJoins } from "./joins";
 import { marker } from "./markers";
+import { Views } from "./objects/views";
 import type { Branch, Operation, Owner } from "./operation";
 import { Room } from "./room";
 import { Scheduler } from "./scheduler";
@@ -55,6 +57,13 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   /** Its worker moves large values to a store. */
   hasStore = false;
   isReplaying = false;
+  /** Its history ends with the end of its function. */
+  isClosed = false;
+  /** The default for its steps. */
+  onMaxAttempts = this.host.app.onMaxAttempts;
+  views?: Views;
+  /** Those in whose place a call of an object has returned its result. */
+  private owed?: Set<Cancellation>;
   /** The code has read `ctx.isReplaying`, so it may have an effect that no worker can hold back. */
   hasAskedIfReplaying = false;
   isCancelRequested = false;
@@ -126,7 +135,30 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
     this.seen?.passed(operation.id);
     if (this.undos.length) this.undos = [];
     if (operation.command) this.unsent.add(operation);
-    if (operation.scope?.isClosed()) this.whenBlocked(() => operation.cancel());
+    const owed = this.owed && [...this.owed].find((one) => one.isOwedTo(operation.scope, this.moment));
+    if (owed || operation.scope?.isClosed()) this.whenBlocked(() => operation.cancel(owed));
+  }
+
+  /** Says that the code of this moment gets a result in the place of a cancellation. */
+  owe(cancellation: Cancellation): void {
+    cancellation.spared.add(this.moment.last);
+    this.owed ??= new Set();
+    this.owed.add(cancellation);
+  }
+
+  /** Whether the code continues from such a result. It may then register a compensation, although its branch has lost. */
+  isSpared(): boolean {
+    return [...(this.owed ?? [])].some((one) => one.spared.has(this.moment.last));
+  }
+
+  /** Says that code in this scope gets `Cancelled`, but not from an operation. */
+  noteTold(scope: Branch | undefined): void {
+    for (const one of this.owed ?? []) if (one.covers(scope)) one.told.add(this.moment.last);
+  }
+
+  ownViews(): Views {
+    this.views ??= new Views(this);
+    return this.views;
   }
 
   /** For operations other than steps. Their ids do not end like `#1`, so they clash with none. */

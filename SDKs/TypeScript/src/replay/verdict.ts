@@ -18,7 +18,7 @@ const ENDS = /^WORKFLOW_EXECUTION_(COMPLETED|FAILED|CANCELED|CONTINUED_AS_NEW)$/
 const logged = new WeakMap<object, Set<string>>();
 
 /** Diagnosis and repairs read the beginning of the message. A bug that has ended the function is thrown instead. */
-function differs(run: Run, eventId: number, text: string): Mismatch {
+export function differs(run: Run, eventId: number, text: string): Mismatch {
   run.closingCommand();
   return new Mismatch(
     `[TMPRL1100] Event ${eventId} ${text}. If its steps have changed, restore the former code, or guard the change with ctx.patched`,
@@ -40,7 +40,6 @@ export function isOwnEnd(event: HistoryEvent): boolean {
 export class Verdict {
   /** The timers whose end the code has seen, by the ids of their first events. Their lengths no longer matter. */
   private readonly pastTimers = new Set<number>();
-  private readonly isClosed: boolean;
   /** The timers of the last workflow task that have another length, each with the waits that now have the recorded one. */
   private readonly changedTimers = new Map<Operation, { eventId: number; text: string; heirs: Operation[] }>();
   /** What today's code would have sent in the last workflow task of a strict run. */
@@ -58,7 +57,6 @@ export class Verdict {
         this.pastTimers.add(event.timerFiredEventAttributes.startedEventId);
       }
     }
-    this.isClosed = isOwnEnd(events[events.length - 1]);
   }
 
   /** Comes after the code has reacted to the event. */
@@ -85,7 +83,7 @@ export class Verdict {
 
   /** Throws unless the code fits. */
   conclude(): void {
-    if (!this.isClosed) this.endTask();
+    if (!this.run.isClosed) this.endTask();
     this.run.patches.check();
     for (const difference of this.seen.differences().sort((one, other) => one.eventId - other.eventId)) this.judge(difference);
   }
@@ -116,7 +114,7 @@ export class Verdict {
     const wait = this.run.recorded.get(eventId) as Wait;
     if (wait.isPart) return;
     const now = Math.min(wait.span, TIMER_MILLISECONDS_MAX);
-    if (Math.abs(now - before) <= 1 || this.isClosed || this.pastTimers.has(eventId)) return;
+    if (Math.abs(now - before) <= 1 || this.run.isClosed || this.pastTimers.has(eventId)) return;
     const text = `records ${timerId} with ${before} ms, but the function now waits ${now} ms`;
     const isHeir = (other: Operation): boolean =>
       other instanceof Wait && other.purpose === wait.purpose && other.span === before;

@@ -9,6 +9,7 @@ import { Run } from "../replay/run";
 import { isOwnEnd, mismatch } from "../replay/verdict";
 import { convert } from "../wire/codec";
 import { duration } from "../wire/durations";
+import { calledKey } from "../wire/object-ids";
 import { type Field, type Fields, Kind, Shape, type Type, typeOf } from "../wire/protobuf";
 import { ContinueAsNewInitiator, EventType, type History } from "../wire/schema";
 import { readText } from "../wire/settings";
@@ -35,6 +36,15 @@ function readMessage(type: Type, fields: Fields): unknown {
     else if (field) message[name] = Array.isArray(value) ? value.map((part) => readValue(field, part)) : readValue(field, value);
   }
   return message;
+}
+
+/** A call whose method has never run: it has waited for its key, or a worker has refused it. */
+function isUnbegunCall({ events }: History): boolean {
+  const { workflowId, workflowType } = events[0].workflowExecutionStartedEventAttributes;
+  if (calledKey(workflowId, workflowType.name) === undefined) return false;
+  const taskCount = events.filter((event) => event.eventType === EventType.WORKFLOW_TASK_COMPLETED).length;
+  const { type } = events[events.length - 1].workflowExecutionFailedEventAttributes.failure.applicationFailureInfo;
+  return taskCount <= Number(type === "UnknownMethod" || type === "BadArguments");
 }
 
 async function check(app: App, { events }: History): Promise<void> {
@@ -64,7 +74,7 @@ export async function replayFile(app: App, path: string, codec?: Codec, store?: 
     if (history.events[0]?.workflowExecutionStartedEventAttributes.taskQueue.name !== app.queue) continue;
     if (codec) await convert("History", history, codec, "decode");
     await transfers.fetch(survey(history.events), { patience: 0 });
-    await isolated(() => check(app, history));
+    if (!isUnbegunCall(history)) await isolated(() => check(app, history));
     count++;
   }
   if (!count) throw new UsageError(`${path} has no run of the queue '${app.queue}'`);

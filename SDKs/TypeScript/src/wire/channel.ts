@@ -11,7 +11,7 @@ import { decode } from "./protobuf";
 import { REFERENCE_ENCODING } from "./references";
 import type { Messages } from "./schema";
 import type { Settings } from "./settings";
-import { refusesSize } from "./statuses";
+import { refusesBacklog, refusesSize } from "./statuses";
 import { type Place, Roster } from "./tables";
 import { Transfers } from "./transfers";
 import { TASK_METHODS } from "./unread";
@@ -66,6 +66,8 @@ const PATHS: Record<string, string> = {
   GetPausedSteps: "/raftoral.StepService/GetPausedSteps",
   AnswerStep: "/raftoral.StepService/AnswerStep",
   FinishStep: "/raftoral.StepService/FinishStep",
+  ReadObject: "/raftoral.ObjectService/ReadObject",
+  ListObjects: "/raftoral.ObjectService/ListObjects",
   DeleteNamespace: "/temporal.api.operatorservice.v1.OperatorService/DeleteNamespace",
   LockTimeSkipping: "/temporal.api.testservice.v1.TestService/LockTimeSkipping",
   UnlockTimeSkipping: "/temporal.api.testservice.v1.TestService/UnlockTimeSkipping",
@@ -159,7 +161,7 @@ class Call {
     this.until ??= now + (this.options.patience ?? this.channel.settings.timeout);
     if (code === "UNAVAILABLE" && this.link) this.channel.distrust(this.link);
     if (code === "UNAVAILABLE" && text.includes(SWITCH_WORDS)) this.channel.switchAnnounced = now;
-    const isPassing = PASSING_CODES.includes(code);
+    const isPassing = PASSING_CODES.includes(code) && !refusesBacklog(code, text);
     const isTooLarge = refusesSize(code, text, this.data.length);
     if (this.stream?.id && (isPassing || code === "UNKNOWN") && !isTooLarge) this.isInDoubt = true;
     this.stream = undefined;

@@ -2,6 +2,7 @@
 
 import { UsageError } from "../errors";
 import type { Codec } from "../options";
+import { STATE_NAME } from "./names";
 import { decode, encode, type Fields, type Init, Kind, Shape, typeOf } from "./protobuf";
 import { REFERENCE_ENCODING } from "./references";
 import type { Any, Header, MarkerRecordedEventAttributes, Messages, Payload } from "./schema";
@@ -36,6 +37,8 @@ export function* payloadsOf(
     // No other marker holds a value of the user.
     const { markerName, details } = message as MarkerRecordedEventAttributes;
     if (markerName === PIN_MARKER) yield* payloadsOf("Payloads", details.value ?? {}, repacks, which);
+    // A state outlives every history, so a store's expiry must not reach it.
+    if (markerName === STATE_NAME && which !== "movable") yield* payloadsOf("Payloads", details.state ?? {}, repacks, which);
   } else if (name === "Any") {
     const box = message as Any;
     const kind = box.typeUrl.split("/temporal.api.update.v1.")[1] as "Request" | undefined;

@@ -6,3 +6,9 @@ export const STREAM_SIGNAL = "raftoral/stream";
 export const FORMAT_HEADER = "raftoral-format-2";
 /** In the identity of a step's result, the number of its batches follows this. It shows a reader that the last ones are lost. */
 export const BATCH_COUNT_MARK = " batches=";
+/** The signal that brings a call its key and the state, and the marker that replaces the state. */
+export const STATE_NAME = "raftoral/state";
+/** The header with the objects whose keys the waiting ancestors of a run hold. */
+export const HELD_HEADER = "raftoral-held";
+/** The header that delays a child call, in milliseconds. */
+export const DELAY_HEADER = "raftoral-delay";

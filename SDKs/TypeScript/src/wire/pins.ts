@@ -14,7 +14,7 @@ export interface Pin {
 }
 
 /** An object whose keys the schema has changed. */
-interface Gap {
+export interface Gap {
   path: Path;
   input: Entries;
   output: Entries;
@@ -59,7 +59,7 @@ function sharedKey(path: Path): string {
 }
 
 /** Copies what the schema has frozen along the path. */
-function assigned(holder: Entries, [key, ...rest]: Path, value: unknown): Entries {
+export function assigned(holder: Entries, [key, ...rest]: Path, value: unknown): Entries {
   const own = Object.isFrozen(holder) ? ((Array.isArray(holder) ? [...holder] : { ...holder }) as Entries) : holder;
   own[key] = rest.length ? assigned(own[key] as Entries, rest, value) : value;
   return own;

@@ -4,7 +4,7 @@ import { types } from "node:util";
 import { Unfit, Unstorable, UsageError } from "../errors";
 import type { Logger, Schema, Validation } from "../options";
 import { hold } from "./held";
-import { type Form, isPlain, ownBuffer, parse, pathText, Writer } from "./json";
+import { type Form, isPlain, ownBuffer, type Path, parse, pathText, Writer } from "./json";
 import { gapsOf, type Pin, Pinning } from "./pins";
 import type { Payload, Payloads } from "./schema";
 import { BINARY, bytesOf, encodingOf, JSON_PLAIN, NOTES_KEY, pack, put, SEALED_NOTES_KEY, take } from "./values";
@@ -40,12 +40,16 @@ function logOnce(what: string, loss: string, logger: Logger = console): void {
   logger.warn(`${what} does not come back as it was stored: ${loss}. A strict app refuses this`);
 }
 
-interface Notes {
+export interface Notes {
   forms?: Form[];
   /** The result of a step did not fit the schema of the very code that has made it. */
   unfit?: boolean;
   /** `undefined` or bytes answer a paused step. Only then does Python compare them with its type hint. */
   answer?: boolean;
+  /** The fields that a method has removed from a state. They get no defaults. */
+  removed?: Path[];
+  /** The fields that had defaults, in those parts of a state without a schema that also have others. */
+  declared?: Path[];
 }
 
 export function notesOf(payload?: Payload): Notes {
@@ -75,7 +79,7 @@ function noted(payload: Payload, forms: Form[]): Payload {
   return forms.length ? withNotes(payload, { forms }) : payload;
 }
 
-function issueText({ message, path }: { message: string; path?: readonly unknown[] }): string {
+export function issueText({ message, path }: { message: string; path?: readonly unknown[] }): string {
   const keys = path?.map((step) => (step as { key?: unknown })?.key ?? step);
   return keys?.length ? `${pathText(keys.map((key) => (typeof key === "number" ? key : String(key))))}: ${message}` : message;
 }

@@ -23,3 +23,8 @@ export function refusesSize(code: string, text: string, byteCount: number): bool
   if (code === "RESOURCE_EXHAUSTED" && byteCount > REQUEST_BYTE_COUNT_MAX) return true;
   return (code === "RESOURCE_EXHAUSTED" || code === "UNKNOWN") && SIZE_WORDS.test(text);
 }
+
+/** A retry would hide a key's full backlog from its caller, and let later calls overtake this one. */
+export function refusesBacklog(code: string, text: string): boolean {
+  return code === "RESOURCE_EXHAUSTED" && text.includes("has a backlog of");
+}

@@ -5,6 +5,7 @@ import { UsageError } from "../errors";
 import { Forecast } from "../replay/forecast";
 import type { Host } from "../replay/host";
 import { summarized } from "../replay/markers";
+import { Call, Read } from "../replay/objects/calls";
 import type { Operation } from "../replay/operation";
 import { Activity, Step, Wait } from "../replay/operations";
 import { HISTORY_SHARE_MAX } from "../replay/room";
@@ -79,6 +80,8 @@ export class Decisions {
   reservedCount = 0;
   /** A new step that chooses to pause or has the option `undo`, unless the server is known to offer these. */
   pausing?: Activity;
+  /** A new call or read of an object, unless the server is known to have objects. */
+  calling?: Operation;
   closing?: Init<api.Command>;
   private readonly worker = this.runs.worker;
   private withdrawn: Operation[] = [];
@@ -96,6 +99,7 @@ export class Decisions {
   collect(): void {
     const { completion } = this;
     const { run } = this.entry;
+    if (run.views && !run.hasEnded()) run.views.record();
     if (run.notes.length) completion.commands.push(...run.notes.splice(0));
     this.closing = run.closingCommand();
     if (this.closing) {
@@ -123,7 +127,7 @@ export class Decisions {
       openCount += Number(operation.isWork);
       resultByteCount += inHistory(run, run.room.expected(operation));
     }
-    const canPause = this.worker.client.limits.pausesSteps;
+    const { pausesSteps: canPause, hasObjects } = this.worker.client.limits;
     for (const operation of run.unsent) {
       if (!operation.command || (operation.isWork && openCount >= OPEN_WORK_COUNT_MAX)) continue;
       if (byteCount > INPUT_BYTE_COUNT_MAX) {
@@ -140,6 +144,8 @@ export class Decisions {
       resultByteCount += expected;
       byteCount += operation.inputByteCount;
       if (operation instanceof Step) this.reserve(operation);
+      else if (operation instanceof Call) operation.checkId();
+      if (!hasObjects && (operation instanceof Call || operation instanceof Read)) this.calling = operation;
       if (!canPause && operation instanceof Activity && (operation.isBound || operation.choosesPause)) this.pausing = operation;
       const isShown = operation instanceof Wait && run.rules.format > 1;
       completion.commands.push(isShown ? summarized(operation.command, operation.describe()) : operation.command);
@@ -177,7 +183,8 @@ export class Decisions {
   canJoinResult(): boolean {
     const { byteCount } = this;
     const { client } = this.worker;
-    if (this.pausing || byteCount > Math.min(FINISH_BYTE_COUNT_MAX, client.channel.transfers.inlineByteCountMax)) return false;
+    if (this.pausing || this.calling || byteCount > Math.min(FINISH_BYTE_COUNT_MAX, client.channel.transfers.inlineByteCountMax))
+      return false;
     return !(needsRoom(client, byteCount) && sendsResults(this.entry.run, this.closing));
   }
 

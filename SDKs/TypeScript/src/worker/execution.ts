@@ -92,7 +92,9 @@ export class Execution {
     let outcome: Outcome;
     try {
       this.step = (known && !slot) || this.abortion ? known : await this.readyStep(known, slot);
-      outcome = this.step ? await this.outcome(this.step) : this.aborted();
+      outcome = this.step
+        ? await (this.step.run.holder ? this.watchedOutcome(this.step) : this.outcome(this.step))
+        : this.aborted();
     } catch (error) {
       // Another worker, or this one after a rollback, may have the right code.
       const { message, stackTrace, applicationFailureInfo: info } = newFailure(error);
@@ -160,6 +162,15 @@ export class Execution {
       return { failure: { message: REASONS.timeout, timeoutFailureInfo: { timeoutType: TimeoutType.START_TO_CLOSE } } };
     }
     return { failure: ending("Aborted", REASONS[this.abortion]) };
+  }
+
+  /** A step that has changed its object's state may have acted, so it neither fails nor is retried. */
+  private async watchedOutcome(step: Step): Promise<Outcome> {
+    const { holder } = step.run;
+    holder?.beginReading();
+    const outcome = await this.outcome(step);
+    const intrusion = holder?.endReading();
+    return intrusion ? pause("ChangedState", intrusion.message) : outcome;
   }
 
   private async outcome(step: Step): Promise<Outcome> {

@@ -81,7 +81,8 @@ export class Turn {
       const feed = this.feedOf(events);
       if (client.limits.finishesSteps) this.observe(events);
       if (!(await isolated(() => this.decide(feed), runs.variables))) await this.resume(feed);
-      const { completion, pausing, closing } = decisions;
+      const { completion, pausing, calling, closing } = decisions;
+      if (calling) await client.requireObjects(calling.id, worker.app.lease);
       if (pausing) await client.requirePauses(`the step ${pausing.id}`, worker.app.lease, pausing.isBound);
       const common = runs.cache.countMax && !worker.isStopping ? runs.stickyFields : runs.plainFields;
       const { run } = this.entry;

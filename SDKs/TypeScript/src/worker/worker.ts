@@ -73,7 +73,7 @@ export class Worker implements Host {
   ) {
     if (typeof options.queues === "string" || (options.slots ?? 1) < 1)
       throw new UsageError("`queues` must be a list of names, and `slots` must be greater than 0");
-    if (!app.definitions.size)
+    if (!app.definitions.size && !app.classes.size)
       throw new UsageError(`the app '${app.queue}' has no functions: import their modules first, or use connect`);
     if (app.build && isDeployed) {
       this.deploymentOptions = {
@@ -106,6 +106,7 @@ export class Worker implements Host {
 
   /** Calls `serves` before the first step can begin. */
   async start(serves: () => void): Promise<void> {
+    for (const name of this.app.classes.keys()) await this.client.requireObjects(name, CONNECT_MILLISECONDS);
     if (this.app.onMaxAttempts === "pause") await this.client.requirePauses(`the app '${this.app.queue}'`, CONNECT_MILLISECONDS);
     await this.app.limits.declare(this.client);
     const schedules = this.isDeployed ? [...this.app.definitions.values()].flatMap((one) => one.declaration() ?? []) : [];

@@ -4,6 +4,7 @@ import { duration } from "../../wire/durations";
 import type { Init } from "../../wire/protobuf";
 import { type Command, CommandType, ParentClosePolicy, type Payloads, WorkflowIdReusePolicy } from "../../wire/schema";
 import { pack, sizeOf } from "../../wire/values";
+import type { Cancellation } from "../cancellations";
 import { storable } from "../ids";
 import { Operation } from "../operation";
 import { Child } from "../operations";
@@ -150,9 +151,10 @@ export abstract class Window extends Operation {
     }));
   }
 
-  cancel(): void {
+  cancel(cancellation?: Cancellation): void {
     if (this.isUnwanted || !this.run.open.has(this.id)) return;
     this.isUnwanted = true;
+    this.cancellation = cancellation;
     for (const part of this.parts) {
       part.isUnwanted = true;
       this.run.unwanted.add(part);

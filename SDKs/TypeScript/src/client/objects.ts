@@ -1,0 +1,160 @@
+// Classes of objects, and their methods with the key and the options of the next call. types.ts describes each member.
+
+import { randomUUID } from "node:crypto";
+import { UsageError } from "../errors";
+import type { CallOptions, Schema } from "../options";
+import type { Callable, ServedClass } from "../replay/host";
+import { duration } from "../wire/durations";
+import type { Model } from "../wire/models";
+import { FORMAT_HEADER } from "../wire/names";
+import { checkKey, checkText, objectIdOf } from "../wire/object-ids";
+import type { Init } from "../wire/protobuf";
+import { STRICT } from "../wire/rules";
+import type { Payload, Payloads, StartWorkflowExecutionRequest } from "../wire/schema";
+import { checkNames } from "../wire/settings";
+import { traceHeader } from "../wire/traces";
+import { put } from "../wire/values";
+import { type Body, Definition } from "./definition";
+import { RunHandle } from "./handle";
+import { REPEAT_WITH_ID, Write } from "./writes";
+
+const CALL_OPTIONS = ["id", "delay", "timeout", "attributes"];
+const PAGE_KEY_COUNT = 1_000;
+
+interface MethodDefinition {
+  readonly name: string;
+  readonly packedName: Payload;
+  readonly schema?: Schema<unknown>;
+  of(key: string): KeyedMethod;
+}
+
+export class ClassDefinition implements ServedClass {
+  readonly name = this.model.name;
+  readonly methods = new Map<string, { body: Body; schema?: Schema<unknown> }>();
+
+  constructor(
+    readonly app: Definition["app"] & { checkUnserved(what: string): void },
+    readonly queue: string,
+    readonly model: Model,
+    private readonly isRemote: boolean,
+  ) {
+    checkText(this.name, "the name of a class of objects");
+    checkText(queue, `the queue of ${this.name}`);
+    if (this.name.includes("/")) throw new UsageError(`the name of the class '${this.name}' has a '/': remove it`);
+  }
+
+  method(name: string, body: Body, options: { schema?: Schema<unknown> } = {}): MethodDefinition {
+    checkNames(options, ["schema"]);
+    if (this.isRemote) throw new UsageError(`another app runs ${this.name}: declare its methods with remoteMethod`);
+    if (typeof body !== "function") throw new UsageError('write accounts.method("name", async (ctx, input) => …)');
+    if (this.methods.has(name)) throw new UsageError(`${this.name} has two methods '${name}': rename one`);
+    // The worker would have failed the calls that have waited for it.
+    this.app.checkUnserved(`the method ${this.name}.${name}`);
+    const method = this.define(name, body, options.schema);
+    this.methods.set(name, { body, ...options });
+    return method;
+  }
+
+  remoteMethod(name: string): MethodDefinition {
+    return this.define(name);
+  }
+
+  private define(name: string, body?: Body, schema?: Schema<unknown>): MethodDefinition {
+    checkText(name, `the name of a method of ${this.name}`);
+    const workflow = new Definition(this.app, this.name, this.queue, body);
+    const of = (key: string): KeyedMethod => {
+      checkKey(this.name, key);
+      return new KeyedMethod(method, workflow, key, objectIdOf(this.name, key));
+    };
+    const method = { name: `${this.name}.${name}`, packedName: put(name), schema, of };
+    return method;
+  }
+
+  async read(key: string): Promise<unknown> {
+    checkKey(this.name, key);
+    return this.model.read(await this.app.connected().readState(this.name, key)).value;
+  }
+
+  keys(options: { prefix?: string } = {}): AsyncIterableIterator<string> {
+    checkNames(options, ["prefix"]);
+    // The caller may iterate outside of `Connection.use`.
+    const client = this.app.connected();
+    const request = { objectClass: this.name, keyPrefix: options.prefix, pageSize: PAGE_KEY_COUNT, pageToken: "" };
+    async function* all(): AsyncGenerator<string, void, undefined> {
+      await client.requireObjects(request.objectClass);
+      do {
+        const page = await client.ask("ListObjects", request);
+        for (const { key } of page.objects) yield key;
+        request.pageToken = page.nextPageToken;
+      } while (request.pageToken);
+    }
+    return all();
+  }
+}
+
+class KeyedMethod implements Callable {
+  readonly name = this.method.name;
+  readonly chosen = this.workflow.chosen;
+
+  /** `workflow` is the class as a type of workflows, with the chosen options. */
+  constructor(
+    private readonly method: MethodDefinition,
+    private readonly workflow: Definition,
+    readonly key: string,
+    readonly objectId: string,
+  ) {}
+
+  options(options: CallOptions): KeyedMethod {
+    checkNames(options, CALL_OPTIONS);
+    if (options.id !== undefined) this.workflowIdOf(options.id);
+    return new KeyedMethod(this.method, this.workflow.options(options), this.key, this.objectId);
+  }
+
+  private workflowIdOf(id: string): string {
+    const prefix = `${this.objectId}/`;
+    const own = typeof id === "string" && id.startsWith(prefix) ? id.slice(prefix.length) : id;
+    checkText(own, `the id of a call of ${this.name}`);
+    return prefix + own;
+  }
+
+  inputOf(args: Payloads): Payloads {
+    return { payloads: [this.method.packedName, ...args.payloads] };
+  }
+
+  callFields(id: string, input: Payloads): Init<StartWorkflowExecutionRequest> {
+    return this.workflow.startFields(this.workflowIdOf(id), input);
+  }
+
+  handle(id: string): RunHandle {
+    return new RunHandle(this.workflow, this.workflowIdOf(id));
+  }
+
+  async call(...args: unknown[]): Promise<unknown> {
+    const handle = await this.start(...args);
+    return handle.result().catch(new Write("the start of", handle.id, REPEAT_WITH_ID, "call").failAfterAnswer);
+  }
+
+  async start(...args: unknown[]): Promise<RunHandle> {
+    const { workflow, method } = this;
+    const client = workflow.app.connected();
+    const { tracing } = client.settings;
+    const [requestId, what] = [randomUUID(), `the input of ${this.name}`];
+    const { id = requestId, delay } = this.chosen;
+    const packed = STRICT.pack(args, what);
+    const request = this.callFields(id, this.inputOf(packed));
+    const { workflowId = "" } = request;
+    if (!client.limits.hasObjects) await client.requireObjects(workflow.name);
+    if (method.schema) await STRICT.validated(STRICT.unpack(packed), method.schema, what);
+    request.requestId = requestId;
+    request.header = { fields: { ...(tracing && traceHeader(tracing).fields), [FORMAT_HEADER]: put(undefined) } };
+    if (delay) request.workflowStartDelay = duration(delay);
+    else request.requestEagerExecution = client.worker?.takesStart(workflow);
+    try {
+      const { runId, shortcut } = await client.start(request);
+      // The server accepts a completion whose state a codec has made too large, and fails the call.
+      return new RunHandle(workflow, workflowId, client, runId, client.settings.codec ? undefined : shortcut);
+    } catch (error) {
+      return new Write("the start of", workflowId, REPEAT_WITH_ID, "call").fail(error);
+    }
+  }
+}

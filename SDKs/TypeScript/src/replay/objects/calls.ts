@@ -1,0 +1,138 @@
+// The operations by which a run calls and reads objects.
+
+import { RunFailed } from "../../errors";
+import { milliseconds } from "../../wire/durations";
+import { ending, errorOf } from "../../wire/failures";
+import type { Model } from "../../wire/models";
+import { DELAY_HEADER, FORMAT_HEADER } from "../../wire/names";
+import type { Init } from "../../wire/protobuf";
+import { type Notes, notesOf, STRICT, withNotes } from "../../wire/rules";
+import { type Command, CommandType, ParentClosePolicy, type Payloads } from "../../wire/schema";
+import { put, sizeOf } from "../../wire/values";
+import type { Cancellation } from "../cancellations";
+import type { Callable } from "../host";
+import { digest, storable, uuid5 } from "../ids";
+import { Child, Step } from "../operations";
+import type { Run } from "../run";
+import { differs } from "../verdict";
+
+type Purpose = "await" | "start" | "undo";
+
+/** A bundle may have two copies of this package, so the class does not decide. */
+export function isCallable(fn: unknown): fn is Callable {
+  return typeof (fn as Callable | undefined)?.objectId === "string";
+}
+
+/** It packs the arguments at once, because a compensation begins later. */
+export class PlannedCall {
+  readonly name = `${this.purpose === "undo" ? "undo" : "child"} ${this.fn.name} ${this.fn.key}`;
+  readonly input: Payloads;
+
+  constructor(
+    readonly run: Run,
+    readonly fn: Callable,
+    args: unknown[],
+    readonly purpose: Purpose,
+  ) {
+    this.input = fn.inputOf(run.store(args, `the input of ${fn.name}`, STRICT));
+  }
+
+  /** The run after a reset derives the same ids, and so joins its calls. */
+  private command(control: string): Init<Command> {
+    const { run, fn, input } = this;
+    const { id, delay } = fn.chosen;
+    const isAwaited = this.purpose !== "start";
+    const keys = run.nextId(`keys ${this.name} ${id ?? ""} ${digest(input)}`);
+    const header = run.headerFor(keys, isAwaited);
+    header.fields[FORMAT_HEADER] = put(true);
+    if (delay) header.fields[DELAY_HEADER] = put(Math.min(Math.max(Math.ceil(milliseconds(delay)), 0), Number.MAX_SAFE_INTEGER));
+    const fields = fn.callFields(id ?? uuid5(run.originalId, keys), input);
+    const parentClosePolicy = isAwaited ? ParentClosePolicy.TERMINATE : ParentClosePolicy.ABANDON;
+    return {
+      commandType: CommandType.START_CHILD_WORKFLOW_EXECUTION,
+      startChildWorkflowExecutionCommandAttributes: { ...fields, control, header, parentClosePolicy },
+    };
+  }
+
+  begin(): Call {
+    const { run, fn } = this;
+    const control = storable(run.nextId(this.name));
+    if (this.purpose === "start" || !run.heldKeys?.includes(fn.objectId)) return new Call(this, control, this.command(control));
+    const call = new Call(this, control);
+    const message = `the call would wait forever, because this run or one that awaits it holds '${fn.objectId}': use ctx.startChild`;
+    run.whenBlocked(() => call.end(undefined, errorOf(RunFailed, fn.name, ending("Deadlock", message))));
+    return call;
+  }
+}
+
+export class Call extends Child {
+  declare readonly run: Run;
+  isCall = true;
+
+  constructor(
+    private readonly plan: PlannedCall,
+    control: string,
+    command?: Init<Command>,
+  ) {
+    super(plan.run, control, command);
+    this.isAwaited = plan.purpose !== "start";
+    this.inputByteCount = sizeOf(plan.input);
+    this.workflowId = command?.startChildWorkflowExecutionCommandAttributes?.workflowId ?? "";
+  }
+
+  /** Changed code may give a recorded call other arguments, and so derive another id. */
+  noteRecord(workflowId: string): void {
+    const { run } = this;
+    if (workflowId === this.workflowId) return;
+    if (this.plan.fn.chosen.id) throw differs(run, this.eventId, `records the call '${workflowId}', but it now has another id`);
+    this.checkId();
+    run.takenCallIds ??= new Map();
+    run.takenCallIds.set(workflowId, this.eventId);
+    super.noteRecord(workflowId);
+  }
+
+  /** If another call has taken the record of this id, one of them would be lost or would act twice. */
+  checkId(): void {
+    const eventId = this.run.takenCallIds?.get(this.workflowId);
+    if (eventId) throw differs(this.run, eventId, `records a call that the function now makes later, as ${this.id}`);
+  }
+
+  cancel(cancellation?: Cancellation): void {
+    if (this.plan.purpose !== "undo") super.cancel(cancellation);
+  }
+
+  /** A recorded call that succeeds has acted, and its caller has to learn that. */
+  end(value?: unknown, error?: unknown): void {
+    const owed = this.eventId && !error ? this.cancellation : undefined;
+    if (owed) this.isUnwanted = false;
+    super.end(value, error);
+    if (owed) this.run.owe(owed);
+  }
+}
+
+/** The result of a read's step, unless the key has no state. */
+type Found = ({ state: unknown } & Pick<Notes, "removed" | "declared">) | undefined;
+
+/** The step records the state as it is stored, so one that does not fit stalls the run until a fix. */
+export class Read extends Step {
+  constructor(
+    run: Run,
+    readonly model: Model,
+    key: string,
+  ) {
+    const body = async (): Promise<Found> => {
+      const stored = await run.host.client?.readState(model.name, key);
+      const { removed, declared } = notesOf(stored);
+      return stored && { state: STRICT.take(stored), removed, declared };
+    };
+    super(run, run.stepId(`read ${model.name} ${key}`), `read ${model.name}`, body, { attempts: Infinity, backoffMax: "10s" });
+  }
+
+  complete(result: Payloads): void {
+    const { run, model } = this;
+    const found = run.read(this, result) as Found;
+    let stored = found && model.put(found.state);
+    if (stored && found?.removed) stored = withNotes(stored, { removed: found.removed, declared: found.declared });
+    this.end(this.isUnwanted ? undefined : run.ownViews().see(this.id, model, stored, false).value);
+  }
+}

@@ -1,0 +1,211 @@
+// How the states of one class of objects are read and written. Missing fields get defaults, and unknown ones are kept.
+
+import { isDeepStrictEqual } from "node:util";
+import { ignore, Unfit, Unstorable, UsageError } from "../errors";
+import type { Schema, Validation } from "../options";
+import { type Entries, isRecord, type Path, pathText } from "./json";
+import { assigned, type Gap, gapsOf } from "./pins";
+import { issueText, notesOf, STRICT, withNotes } from "./rules";
+import type { Payload } from "./schema";
+import { NOTES_KEY } from "./values";
+
+export interface Loaded {
+  value: unknown;
+  /** Where defaults and the schema have added or dropped fields. Paths begin with "value". */
+  gaps: Gap[];
+}
+
+function fieldOf(holder: unknown, key: string | number): unknown {
+  return Object.hasOwn(Object(holder), key) ? (holder as Entries)[key] : undefined;
+}
+
+function valueAt(value: unknown, path: Path): unknown {
+  return path.reduce(fieldOf, value);
+}
+
+function missingPaths(value: unknown, defaults: unknown, path: Path = [], found: Path[] = []): Path[] {
+  if (!isRecord(value) || !isRecord(defaults)) return found;
+  for (const key of Object.keys(defaults)) {
+    if (fieldOf(value, key) === undefined) found.push([...path, key]);
+    else if (typeof defaults[key] === "object") missingPaths(value[key], defaults[key], [...path, key], found);
+  }
+  return found;
+}
+
+/** Without a schema, only these tell a later reader a renamed field from an optional one. */
+function declaredPaths(value: unknown, defaults: unknown, path: Path = [], found: Path[] = []): Path[] {
+  if (!isRecord(value) || !isRecord(defaults)) return found;
+  const hasOthers = Object.keys(value).some((key) => !Object.hasOwn(defaults, key));
+  for (const key of Object.keys(defaults)) {
+    if (hasOthers) found.push([...path, key]);
+    if (typeof defaults[key] === "object") declaredPaths(value[key], defaults[key], [...path, key], found);
+  }
+  return found;
+}
+
+/** The stored fields that have lost their defaults. */
+function retiredKeys({ path: [, ...path], input }: Gap, defaults: unknown, declared: Path[] = []): string[] {
+  const listed = declared.filter((one) => isDeepStrictEqual(one.slice(0, -1), path)).map((one) => one.at(-1));
+  const known = valueAt(defaults, path);
+  return Object.keys(input).filter((key) => fieldOf(known, key) === undefined && (!listed.length || listed.includes(key)));
+}
+
+/** The first path at which two values differ. `mayLack` excuses a field that only one of them has. */
+export function difference(one: unknown, other: unknown, mayLack: (key: string) => boolean): Path | undefined {
+  if (Object.is(one, other)) return undefined;
+  const areLists = Array.isArray(one) && Array.isArray(other) && one.length === other.length;
+  if (!areLists && !(isRecord(one) && isRecord(other))) return isDeepStrictEqual(one, other) ? undefined : [];
+  for (const key of areLists ? one.keys() : Object.keys({ ...(one as Entries), ...(other as Entries) })) {
+    const [left, right] = [fieldOf(one, key), fieldOf(other, key)];
+    if (typeof key === "string" && (left === undefined || right === undefined) && mayLack(key)) continue;
+    const path = difference(left, right, mayLack);
+    if (path) return [key, ...path];
+  }
+  return undefined;
+}
+
+export function isSame(one: Payload, other: Payload): boolean {
+  return (
+    one.data.equals(other.data) &&
+    ["encoding", NOTES_KEY].every((key) => String(one.metadata[key]) === String(other.metadata[key]))
+  );
+}
+
+export function droppedNames({ gaps }: Loaded): string[] {
+  return [...new Set(gaps.flatMap((gap) => gap.dropped))];
+}
+
+/** Puts back what the schema has dropped. There it follows its object through copies, and moves within arrays. */
+export function withUnknown({ value, gaps }: Loaded): unknown {
+  let box: Entries = { value };
+  for (const { path, input, dropped } of gaps) {
+    for (const key of dropped) if (key !== "__proto__") box = assigned(box, [...path, key], input[key]);
+  }
+  return box.value;
+}
+
+function objectsIn(value: unknown): Set<unknown> {
+  const found = new Set([value]);
+  for (const one of found) {
+    if (isRecord(one) || Array.isArray(one)) for (const part of Object.values(one)) if (typeof part === "object") found.add(part);
+  }
+  return found;
+}
+
+/** Returns what finds an unknown field whose object has been replaced without it. It may or may not belong to the new one. */
+export function watchUnknown({ value, gaps }: Loaded): ((changed: unknown) => Path | undefined) | undefined {
+  const owners = gaps.filter((gap) => gap.dropped.length).map((gap) => ({ ...gap, owner: valueAt({ value }, gap.path) }));
+  if (!owners.length) return undefined;
+  const before = objectsIn(value);
+  return (changed) => {
+    const after = objectsIn(changed);
+    for (const { path, dropped, owner } of owners) {
+      const successor = valueAt({ value: changed }, path);
+      if (after.has(owner) || !isRecord(successor) || before.has(successor)) continue;
+      const lost = dropped.find((key) => !Object.hasOwn(successor, key));
+      if (lost !== undefined) return [...path.slice(1), lost];
+    }
+    return undefined;
+  };
+}
+
+export class Model {
+  readonly what = `the state of ${this.name}`;
+  private sample?: Payload;
+
+  constructor(
+    readonly name: string,
+    private readonly initial?: () => unknown,
+    readonly schema?: Schema<unknown>,
+  ) {}
+
+  put(value: unknown): Payload {
+    return STRICT.pack([value], this.what).payloads[0];
+  }
+
+  /** A copy, because `initial` may return the same object each time. */
+  private defaults(): unknown {
+    return STRICT.take(this.put(this.initial?.()));
+  }
+
+  private validate(value: unknown): Validation<unknown> {
+    const result = this.schema?.["~standard"].validate(value) ?? { value };
+    if (!("then" in result)) return result;
+    result.then(ignore, ignore);
+    throw new UsageError(`the schema of ${this.name} is asynchronous: move that check into a step`);
+  }
+
+  /** Without a payload it makes a new state. Throws `Unfit`. */
+  read(stored?: Payload): Loaded {
+    if (!stored && !this.initial) return { value: undefined, gaps: [] };
+    const defaults = this.defaults();
+    const given = stored ? STRICT.take(stored) : defaults;
+    let missing = missingPaths(given, defaults);
+    if (!missing.length && !this.schema) return { value: given, gaps: [] };
+    if (stored && missing.length) {
+      const { removed = [] } = notesOf(stored);
+      // A schema that derives a field from an older one must not find the default in its place.
+      const tried = this.validate(STRICT.take(stored));
+      const isDerived = (path: Path): boolean => !tried.issues && valueAt(tried.value, path) !== undefined;
+      missing = missing.filter((path) => !isDerived(path) && !removed.some((one) => isDeepStrictEqual(one, path)));
+      for (const path of missing) assigned(given as Entries, path, valueAt(defaults, path));
+    }
+    const result = this.validate(given);
+    if (result.issues) throw new Unfit(`${this.what} does not fit its schema: ${result.issues.map(issueText).join("; ")}`);
+    // A schema may change its argument.
+    const gaps = gapsOf({ value: stored ? STRICT.take(stored) : given }, { value: result.value });
+    for (const gap of stored ? gaps : []) {
+      this.checkRename(gap, this.schema ? gap.dropped : retiredKeys(gap, defaults, notesOf(stored).declared));
+    }
+    return { value: result.value, gaps };
+  }
+
+  /** A default in the place of a renamed field would be a wrong value. A schema may have moved the right one there. */
+  private checkRename({ path, input, output, added }: Gap, unknown: string[]): void {
+    const isMoved = (from: string, to: string): boolean => Boolean(this.schema) && isDeepStrictEqual(input[from], output[to]);
+    const lost = unknown.find((from) => !added.some((to) => isMoved(from, to)));
+    const filled = added.find((to) => !unknown.some((from) => isMoved(from, to)));
+    if (lost === undefined || filled === undefined) return;
+    throw new Unfit(
+      `${this.what} has the unknown field ${pathText([...path.slice(1), lost])}, and lacks '${filled}', as after a rename: ` +
+        `let a schema move the value, or declare both fields in ${this.schema ? "the schema" : "the initial state"}`,
+    );
+  }
+
+  /** Whether this new state differs from another, as with a random default. */
+  isDrawn(blank: Payload): boolean {
+    this.sample ??= this.pack(withUnknown(this.read()));
+    return !isSame(this.sample, blank);
+  }
+
+  /** Notes which fields with defaults the code has removed, so that they stay absent. A rollback keeps those of `former`. */
+  pack(value: unknown, former?: Payload): Payload {
+    const earlier = (notesOf(former).removed ?? []).filter((path) => valueAt(value, path) === undefined);
+    const [packed, defaults] = [this.put(value), this.defaults()];
+    const paths = missingPaths(value, defaults, [], earlier);
+    const declared = this.schema ? [] : declaredPaths(value, defaults);
+    if (!paths.length && !declared.length) return packed;
+    return withNotes(packed, { removed: [...new Map(paths.map((path) => [pathText(path), path])).values()], declared });
+  }
+
+  /**
+   * Returns what to store for `value`, or throws unless the next call would get it back.
+   * An unknown field is left out if the schema would derive an outdated value from it.
+   */
+  verified(value: unknown, packed: Payload, unknown: string[]): Payload {
+    if (!this.schema) return packed;
+    const path = difference(value, withUnknown(this.read(packed)), () => false);
+    if (!path) return packed;
+    for (const names of [...unknown.map((name) => [name]), unknown]) {
+      const copy = { value: STRICT.take(packed) };
+      for (const gap of this.read(packed).gaps) {
+        for (const key of gap.dropped) if (names.includes(key)) delete (valueAt(copy, gap.path) as Entries)[key];
+      }
+      const shorter = this.pack(copy.value, packed);
+      if (!difference(value, withUnknown(this.read(shorter)), (key) => names.includes(key))) return shorter;
+    }
+    throw new Unstorable(
+      `${this.what} cannot be stored: ${pathText(path)} would come back changed. Its schema must restore a value from its JSON`,
+    );
+  }
+}

@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING
 from ._testing.server import program
 
 __all__ = [
-    "App", "Attempt", "BlockingClient", "BlockingHandle", "BlockingScheduleHandle", "CallError", "Chunk", "Codec", "Context",
-    "Failed", "Function", "Handle", "Payload", "RunDescription", "RunFailed", "RunInfo", "ScheduleHandle", "Status",
-    "StepFailed", "StepInfo", "TimedOut", "UsageError", "WaitInfo", "attempt", "program",
+    "App", "Attempt", "BlockingClient", "BlockingHandle", "BlockingScheduleHandle", "BoundMethod", "CallError", "Chunk", "Codec",
+    "Context", "Failed", "Function", "Handle", "Method", "ObjectClass", "ObjectContext", "Payload", "RunDescription", "RunFailed",
+    "RunInfo", "ScheduleHandle", "Status", "StepFailed", "StepInfo", "TimedOut", "UsageError", "WaitInfo", "attempt", "program",
 ]  # fmt: skip
 
 if TYPE_CHECKING:

@@ -5,15 +5,17 @@ from ._client.blocking import BlockingClient, BlockingHandle, BlockingScheduleHa
 from ._client.descriptions import RunDescription, StepInfo, WaitInfo
 from ._client.handle import Handle
 from ._client.lists import RunInfo, Status
+from ._client.objects import BoundMethod, Method, ObjectClass
 from ._client.schedule_handle import ScheduleHandle
 from ._client.streams import Chunk
 from ._errors import CallError, Failed, RunFailed, StepFailed, TimedOut, UsageError
 from ._replay.context import Context
+from ._replay.objects.context import ObjectContext
 from ._wire.codec import Codec, Payload
 from ._worker.attempt import Attempt, attempt
 
 __all__ = [
-    "App", "Attempt", "BlockingClient", "BlockingHandle", "BlockingScheduleHandle", "CallError", "Chunk", "Codec", "Context",
-    "Failed", "Function", "Handle", "Payload", "RunDescription", "RunFailed", "RunInfo", "ScheduleHandle", "Status",
-    "StepFailed", "StepInfo", "TimedOut", "UsageError", "WaitInfo", "attempt",
+    "App", "Attempt", "BlockingClient", "BlockingHandle", "BlockingScheduleHandle", "BoundMethod", "CallError", "Chunk", "Codec",
+    "Context", "Failed", "Function", "Handle", "Method", "ObjectClass", "ObjectContext", "Payload", "RunDescription", "RunFailed",
+    "RunInfo", "ScheduleHandle", "Status", "StepFailed", "StepInfo", "TimedOut", "UsageError", "WaitInfo", "attempt",
 ]  # fmt: skip

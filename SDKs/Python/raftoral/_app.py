@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import contextvars
 import functools
-import inspect
 import signal
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Sequence
 from datetime import timedelta
@@ -12,24 +11,22 @@ from typing import Any, Concatenate, Generic, Literal, ParamSpec, Protocol, Type
 
 from ._client.blocking import BlockingClient
 from ._client.client import Client
-from ._client.functions import KeyFunction, StartOptions, check_key, rules_of
+from ._client.declarations import Declaration, check_body
+from ._client.functions import KeyFunction, StartOptions, check_key
 from ._client.handle import Handle
 from ._client.limits import Limits
 from ._client.lists import Page, RunInfo, Selection, Status
+from ._client.objects import ObjectClass
 from ._client.schedule_handle import ScheduleHandle, set_schedule
 from ._client.starts import pack_input, start
 from ._errors import UsageError
 from ._replay.context import Context
 from ._replay.loop import RunLoop
 from ._replay.options import check_choice
-from ._wire import values
-from ._wire.attributes import Attributes, pack_attributes
-from ._wire.flow_keys import key_attribute, key_text
-from ._wire.messages import Duration, duration, seconds
+from ._wire.attributes import Attributes
+from ._wire.messages import Duration, seconds
 from ._wire.references import STORE_LEASE_SECONDS
-from ._wire.rules import Rules
 from ._wire.settings import ConnectOptions, Settings, check_names
-from ._wire.stored.annotations import signature
 from ._worker.lazy import serving
 from ._worker.redirect import Redirect
 from ._worker.worker import ServeOptions, Worker
@@ -37,6 +34,7 @@ from ._worker.worker import ServeOptions, Worker
 P = ParamSpec("P")
 R = TypeVar("R")
 R_co = TypeVar("R_co", covariant=True)
+S = TypeVar("S")
 Body = Callable[Concatenate[Context, P], Coroutine[Any, Any, R]]
 Address = str | Sequence[str] | None
 # The blocks of `serve` and `connect` around the calling code, the innermost last.
@@ -47,38 +45,16 @@ def _target(client: Client) -> object:
     return client.settings.namespace, frozenset(client.settings.addresses)
 
 
-class Function(Generic[P, R_co]):
+class Function(Declaration, Generic[P, R_co]):
     """A durable function, as `App.function` returns it."""
-
-    _is_remote = False
-    _remote_hint: Any = Any
-    _key: KeyFunction | None = None
-
-    def __init__(self, app: "App", name: str, body: Callable[..., Any], queue: str) -> None:
-        self.name, self._app, self._body, self._queue = name, app, body, queue
-        self._parameters = values.Parameters(body, skipped=1)
-        self._options: StartOptions = {}
-        self._hints: dict[Rules, Any] = {}
-        self.__doc__ = body.__doc__
 
     def __repr__(self) -> str:
         return f"<Function {self.name} of {self._queue!r}>"
 
-    @property
-    def _result_hint(self) -> Any:
-        return self._hint_for(rules_of(self))
-
-    def _hint_for(self, rules: Rules) -> Any:
-        """The type of its result. It is read late, because it may name a class that follows the function."""
-        if rules not in self._hints:
-            self._hints[rules] = self._remote_hint if self._is_remote else rules.result_hint(self._body)
-        return self._hints[rules]
-
     def options(self, **options: Unpack[StartOptions]) -> "Function[P, R_co]":
         """Returns the function with options for `start` or `Context.child`: `buy.options(id="order-7").start(order)`."""
         check_names(options, StartOptions)
-        changed: Function[P, R_co] = object.__new__(Function)
-        changed.__dict__ = self.__dict__.copy()
+        changed: Function[P, R_co] = self._copy_as(Function)
         changed._options = self._options | options
         return changed
 
@@ -115,28 +91,6 @@ class Function(Generic[P, R_co]):
     def schedule_handle(self, id: str) -> ScheduleHandle:
         """Returns a handle for the schedule with this id. Does not check that it exists."""
         return ScheduleHandle(self, id)
-
-    def _key_of(self, args: Sequence[object], kwargs: dict[str, Any]) -> str | None:
-        if self._key is None:
-            return None
-        bound = self._parameters.signature.bind(*args, **kwargs)
-        bound.apply_defaults()
-        return key_text(self._key(*bound.args, **bound.kwargs), self.name)
-
-    def _start_fields(self, key: str | None = None) -> dict[str, Any]:
-        """What a start, a child and a schedule have in common."""
-        return {"workflow_type": {"name": self.name}, "task_queue": {"name": self._queue}, **self._optional_fields(key)}
-
-    def _optional_fields(self, key: str | None) -> dict[str, Any]:
-        options = self._options
-        fields: dict[str, Any] = {}
-        if "timeout" in options:
-            fields["workflow_execution_timeout"] = duration(options["timeout"])
-        if "priority" in options or "fairness_key" in options:
-            fields["priority"] = {"priority_key": options.get("priority"), "fairness_key": options.get("fairness_key")}
-        if key is not None or "attributes" in options:
-            fields["search_attributes"] = {"indexed_fields": pack_attributes(options.get("attributes", {})) | key_attribute(key)}
-        return fields
 
 
 class _Decorator(Protocol):
@@ -176,6 +130,7 @@ class App:
         self._on_max_attempts = on_max_attempts or ("pause" if strict else None)
         self._is_strict = strict
         self._functions: dict[str, Function[..., Any]] = {}
+        self._objects: dict[str, ObjectClass[Any]] = {}
         self._schedules: dict[str, str | timedelta] = {}
         self._step_queues: list[str] = []
         self._limits = Limits(queue)
@@ -201,9 +156,9 @@ class App:
         if body is None:
             return functools.partial(self.function, name=name, schedule=schedule, key=key, limit=limit, limit_per_key=limit_per_key)
         name = name or body.__name__
-        takes_context = any(one.kind < one.KEYWORD_ONLY for one in signature(body).parameters.values())
-        if not inspect.iscoroutinefunction(body) or not takes_context:
-            raise UsageError(f"write `async def {name}(ctx, ...)`, and call blocking code with `await ctx.step(...)`")
+        check_body(name, body)
+        if name in self._objects:
+            raise UsageError(f"the app '{self.queue}' has a class of objects '{name}': give the function another name=")
         if name in self._functions:
             raise UsageError(f"the app '{self.queue}' has two functions '{name}': give one of them name=")
         function: Function[..., Any] = Function(self, name, body, self.queue)
@@ -236,6 +191,26 @@ class App:
         function._key = key
         return function
 
+    def object(self, name: str, state: type[S]) -> ObjectClass[S]:
+        """Declares a class of objects: `accounts = app.object("Account", Balance)`. `state()` is the state of a new key.
+
+        The name has up to 128 bytes and no "/". It identifies the states in the whole namespace, so never change it.
+        """
+        if name in self._functions or name in self._objects:
+            raise UsageError(f"the app '{self.queue}' already has a function or a class of objects '{name}': choose another name")
+        # A worker would fail the calls of the methods that are not declared yet.
+        self._check_unserved(f"the class {name}")
+        self._objects[name] = ObjectClass(self, name, state)
+        return self._objects[name]
+
+    @overload
+    def remote_object(self, name: str, *, queue: str, type: type[S]) -> ObjectClass[S]: ...
+    @overload
+    def remote_object(self, name: str, *, queue: str, type: Any = Any) -> ObjectClass[Any]: ...
+    def remote_object(self, name: str, *, queue: str, type: Any = Any) -> ObjectClass[Any]:
+        """Declares a class of objects that another app runs. Without the `type` of its state, a new key reads as None."""
+        return ObjectClass(self, name, type, queue)
+
     def step_queue(
         self, name: str, *, limit: int | None = None, limit_per_key: int | None = None, rate: float | None = None,
         rate_per_key: float | None = None,
@@ -255,6 +230,10 @@ class App:
     async def apply_limits(self) -> None:
         """Overwrites the cluster's limits and rates with the declared ones, and removes none. Needs the role `operator`."""
         await self._limits.apply(self._connected())
+
+    @property
+    def _has_code(self) -> bool:
+        return bool(self._functions or self._objects)
 
     def _check_unserved(self, what: str) -> None:
         if any(client.worker for client in self._clients):
@@ -348,7 +327,9 @@ class App:
             client.check_caller()
         raise UsageError(f"the app '{self.queue}' is not connected: do this within `async with app.serve()` or `app.connect()`")
 
-    def _function(self, name: str) -> Function[..., Any]:
+    def _function(self, name: str) -> Function[..., Any] | ObjectClass[Any]:
         if name not in self._functions:
+            if name in self._objects:
+                return self._objects[name]
             raise UsageError(f"the app '{self.queue}' has no function '{name}': all workers of a queue need the same functions")
         return self._functions[name]

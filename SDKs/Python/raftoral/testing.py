@@ -54,7 +54,7 @@ class BlockingEnvironment(BlockingClient):
 
     def __enter__(self) -> Self:
         # The code under test may call before the test does. But a test may also define its functions later.
-        if all(app._functions for app in self._apps):
+        if all(app._has_code for app in self._apps):
             _ = self._thread
         return self
 

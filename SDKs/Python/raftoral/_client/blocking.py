@@ -14,10 +14,11 @@ from .._wire.attributes import Attributes
 from .._wire.messages import Duration, seconds
 from .client import Client
 from .descriptions import RunDescription
-from .functions import Target
+from .functions import Target, refuse_method
 from .handle import Handle
 from .lists import PAGE_RUN_COUNT_MAX, Page, RunInfo, Selection, Status
 from .loops import LoopThread, start_loop
+from .objects import ObjectClass
 from .schedule_handle import ScheduleHandle, set_schedule
 from .starts import pack_input, start
 from .streams import Chunk
@@ -105,7 +106,18 @@ class BlockingClient:
         return BlockingHandle(self, function, started.id, started._run_id)
 
     def handle(self, function: Startable[..., R], id: str) -> "BlockingHandle[R]":
-        return BlockingHandle(self, function, id, "")
+        return BlockingHandle(self, function, function._callee.workflow_id(id) if function._callee else id, "")
+
+    def read(self, objects: ObjectClass[T], key: str) -> T:
+        """The blocking form of `ObjectClass.read`."""
+        thread = self._thread
+        return thread.run(objects._read(thread.client, key))
+
+    def keys(self, objects: ObjectClass[Any], *, prefix: str = "") -> Iterator[str]:
+        """The blocking form of `ObjectClass.keys`."""
+        pages = objects._pages(self._thread.client, prefix)
+        while (page := self._thread.run(anext(pages, None))) is not None:
+            yield from page
 
     def list(self, function: Startable[..., Any], *, status: Status | None = None, where: Attributes | None = None) -> Iterator[RunInfo]:
         cursor = None
@@ -129,6 +141,7 @@ class BlockingClient:
     def schedule(
         self, function: Startable[P, Any], id: str, when: str | timedelta, /, *args: P.args, **kwargs: P.kwargs
     ) -> "BlockingScheduleHandle":
+        refuse_method(function, "scheduled", "schedule a function that makes the call")
         thread = self._thread
         thread.run(set_schedule(thread.client, function, id, when, pack_input(function, args, kwargs)))
         return self.schedule_handle(function, id)

@@ -4,7 +4,7 @@ import asyncio
 import os
 import socket
 from collections.abc import AsyncIterator
-from typing import Any, Protocol
+from typing import Any, Literal, Protocol
 
 from google.protobuf.message import Message
 
@@ -110,22 +110,34 @@ class Client:
             peers.ping_seconds = seconds
             self.channel.change_node()
 
-    async def require_pauses(self, chooser: str, patience: float, is_bound: bool = False) -> None:
-        """Only a fresh answer shows that the server cannot pause. Without one, it raises the error of the call."""
+    async def offers(self, ability: Literal["pauses_steps", "has_objects"], patience: float) -> bool:
+        """Only a fresh answer shows that the server lacks it. Without one, it raises the error of the call."""
         end = self.channel.loop.time() + min(patience / 2, _CATCH_UP_SECONDS)
-        while not self.limits.pauses_steps:
+        while not getattr(self.limits, ability):
             error = await self.learn_limits(min(patience, self.settings.timeout))
             if error and error.code != "UNIMPLEMENTED":
                 raise error
-            if self.limits.pauses_steps:
-                return
+            if getattr(self.limits, ability):
+                break
             if error or self.channel.loop.time() > end:
-                option, lack, remedy = _BINDING if is_bound else _PAUSING
-                raise UsageError(
-                    f"{chooser} has {option}, but this server cannot {lack}: "
-                    f"use a Raftoral cluster whose nodes are all newer than 0.5.0, or {remedy}"
-                )
+                return False
             await asyncio.sleep(0.1)
+        return True
+
+    async def require_pauses(self, chooser: str, patience: float, is_bound: bool = False) -> None:
+        if not await self.offers("pauses_steps", patience):
+            option, lack, remedy = _BINDING if is_bound else _PAUSING
+            raise UsageError(
+                f"{chooser} has {option}, but this server cannot {lack}: "
+                f"use a Raftoral cluster whose nodes are all newer than 0.5.0, or {remedy}"
+            )
+
+    async def require_objects(self, user: str, patience: float | None = None) -> None:
+        if not await self.offers("has_objects", patience or self.settings.timeout):
+            raise UsageError(
+                f"{user} cannot be used, because this server has no objects: use a Raftoral cluster whose nodes are all newer "
+                "than 0.5.0, and a namespace that had no workflow id with the prefix 'raftoral/object/' before the upgrade"
+            )
 
     def check_caller(self) -> None:
         if isinstance(loop := asyncio.get_running_loop(), RunLoop):

@@ -10,6 +10,7 @@ from .._wire import values
 from .._wire.attributes import Attributes
 from .._wire.flow_keys import Key
 from .._wire.messages import Duration
+from .._wire.object_ids import Callee
 from .._wire.rules import FORMAT_2, STRICT, Rules
 from .._wire.stored.annotations import signature
 from .client import Client
@@ -32,12 +33,15 @@ class StartOptions(TypedDict, total=False):
     attributes: Attributes
 
 
-class _App(Protocol):
+class AppFacts(Protocol):
     queue: str
-    _lease: float
     _is_strict: bool
     _limits: Limits
 
+    @property
+    def _lease(self) -> float: ...
+    @property
+    def _on_max_attempts(self) -> str | None: ...
     @property
     def _functions(self) -> Mapping[str, "Target"]: ...
     def _connected(self) -> Client: ...
@@ -48,12 +52,15 @@ class Target(Protocol):
 
     name: str
     _queue: str
+    _is_remote: bool
     _body: Callable[..., Any]
     _options: StartOptions
     _parameters: values.Parameters
 
     @property
-    def _app(self) -> _App: ...
+    def _app(self) -> AppFacts: ...
+    @property
+    def _callee(self) -> Callee | None: ...
     @property
     def _result_hint(self) -> Any: ...
     def _key_of(self, args: Sequence[object], kwargs: dict[str, Any]) -> str | None: ...
@@ -67,8 +74,15 @@ def rules_of(function: Target) -> Rules:
 
 def is_own(function: Target) -> bool:
     """A remote function may have the name of one of the app's own."""
+    if function._callee:
+        return not function._is_remote
     namesake = function._app._functions.get(function.name)
     return namesake is not None and namesake._body is function._body
+
+
+def refuse_method(function: Target, action: str, remedy: str) -> None:
+    if function._callee:
+        raise UsageError(f"the calls of {function.name} cannot be {action}: {remedy}")
 
 
 def check_key(function: Target, key: KeyFunction) -> None:

@@ -13,7 +13,7 @@ from .._wire.attributes import Attributes, conditions, unpack_attributes
 from .._wire.pool import Method, Request, Response
 from .._wire.rules import FORMAT_2
 from .client import Client
-from .functions import Target
+from .functions import Target, refuse_method
 
 Status = Literal["running", "completed", "failed", "cancelled", "terminated", "timed out", "paused"]
 _STATUSES: dict[int, Status] = {1: "running", 2: "completed", 3: "failed", 4: "cancelled", 5: "terminated", 7: "timed out", 8: "paused"}
@@ -58,6 +58,7 @@ class Selection:
     """The runs of a function that match a filter, one for each id."""
 
     def __init__(self, client: Client, function: Target, status: Status | None, where: Attributes | None) -> None:
+        refuse_method(function, "listed", "list the keys of the class, or use 'raftoral object describe'")
         if status is not None and status not in _STATUSES.values():
             raise UsageError(f"there is no status {status!r:.100}: use one of {', '.join(_STATUSES.values())}")
         self.client, self.status = client, status

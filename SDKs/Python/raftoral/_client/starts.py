@@ -29,7 +29,7 @@ class Input(NamedTuple):
 
 def pack_input(function: Target, args: Sequence[object], kwargs: dict[str, Any]) -> Input:
     arguments = rules_of(function).pack_arguments(function._parameters, args, kwargs, f"the input of {function.name}")
-    return Input(arguments, function._key_of(args, kwargs))
+    return Input(function._callee.input(arguments) if function._callee else arguments, function._key_of(args, kwargs))
 
 
 def _write_header(client: Client, function: Target, request: _Request, *contents: pb.Payloads) -> None:
@@ -60,7 +60,10 @@ def _request(client: Client, function: Target, packed: Input) -> _Request:
     fields = function._optional_fields(packed.key)
     if "delay" in options:
         fields["workflow_start_delay"] = duration(options["delay"])
-    workflow_id = options["id"] if "id" in options else f"{function.name}-{random_uuid()}"
+    if "id" in options:
+        workflow_id = options["id"]
+    else:
+        workflow_id = f"{function._callee.object_id}/{random_uuid()}" if function._callee else f"{function.name}-{random_uuid()}"
     request = kind(workflow_id=workflow_id, request_id=os.urandom(16).hex(), input=packed.arguments, **fields)
     names = client.settings.namespace, client.identity, function.name, function._queue
     request.MergeFromString(_constant_fields(kind, *names, function._app._lease, bool(options.get("reuse"))))
@@ -71,6 +74,8 @@ async def start(client: Client, function: Target, packed: Input) -> Handle[Any]:
     client.check_caller()
     if not client.is_ready:
         await client.ready()
+    if function._callee and not client.limits.has_objects:
+        await client.require_objects(function.name)
     if function._app._limits.settings:
         await function._app._limits.declare(client)
     options, worker = function._options, client.worker
@@ -94,6 +99,9 @@ async def start(client: Client, function: Target, packed: Input) -> Handle[Any]:
         handle: Handle[Any] = Handle(function, request.workflow_id, client, answer.run_id)
         if worker and answer.HasField("eager_workflow_task"):
             handle._shortcut = worker.runs.take_start(answer.eager_workflow_task, sent)
+            # The server fails a call whose state has grown too large in the codec, and only the history shows that.
+            if function._callee and client.settings.codec:
+                handle._shortcut = None
         elif not answer.started and "id" in options:
             return await _join(client, function, request.workflow_id, answer.run_id, _ID_REMEDY)
         return handle

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import ParamSpec, Unpack
 
 from .calls import Calls
+from .definitions import TypedDefinition
 from .internals import frame_at, generator_of_block
 from .options import CallOptions, checked
 from .saga import SagaState
@@ -27,6 +28,14 @@ class Undo(Calls):
         if self._undo is not None:
             self._run.refuse("a compensation is never undone: remove its option undo")
         self._saga.register((body, args, kwargs), self._options, self._name)
+
+    def undo_call(self, method: TypedDefinition[P, object], /, *args: P.args, **kwargs: P.kwargs) -> None:
+        """Registers the call of an object as a compensation: `saga.undo_call(add.of("ada"), 5)`.
+
+        Call it directly after the `ctx.child` that it undoes, because a call that raises has changed no state.
+        """
+        self._run.check_access()
+        self._saga.register_call(method, args, kwargs)
 
     def saga(self) -> "Saga":
         """A saga within this one. It can fail alone, and is also undone if this one fails later."""

@@ -11,6 +11,7 @@ from . import results
 from .definitions import Definition
 from .groups import await_cancellation
 from .loop import Future, current_task
+from .objects.calls import prepare_call
 from .operations import Activity, Child, Step, StepOptions, now
 from .options import CallOptions, checked, step_id, step_name
 from .run import Run
@@ -116,6 +117,11 @@ def child_key(run: Run, function: Definition, args: tuple[Any, ...], kwargs: dic
 
 def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: dict[str, Any], is_awaited: bool) -> Child:
     run.check_access()
+    if not hasattr(function, "_callee"):
+        run.refuse(f"{function!r:.80} cannot be a child: give a durable function, or a method with its key, as in add.of(key)")
+    if function._callee:
+        current_task(run).drop_undos()
+        return prepare_call(run, function, args, kwargs, is_awaited)()
     options = function._options
     if unfit := options.keys() & {"delay", "signal"}:
         run.refuse(f"a child cannot have the option {min(unfit)}: sleep before it, or send the signal after its start")
@@ -124,7 +130,7 @@ def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: d
     current_task(run).drop_undos()
     arguments = digest(function._parameters, args, kwargs, packed, run.may_have_old_keys)
     keys_name = run.next_id(f"keys {function.name} {options.get('id', '')} {arguments}")
-    header = run.header_for(keys_name, not function._is_remote and (function._app._is_strict or run.has_store or has_notes(packed)))
+    header = run.header_for(keys_name, not function._is_remote and (function._app._is_strict or run.has_store or has_notes(packed)), is_awaited)
     child = Child(run, run.next_id(f"child {function.name}"), function.name)
     # The parent's own id would grow with each generation, and repeats after continue-as-new.
     child.workflow_id = options.get("id") or f"{function.name}-{run.key(child.id)}"

@@ -19,13 +19,14 @@ from .._wire.rules import digest
 from . import results
 from .blocks import Saga
 from .calls import Calls, begin_child
-from .definitions import TypedDefinition
+from .definitions import ClassDefinition, Readable, TypedDefinition
 from .groups import await_cancellation
 from .held_lines import holdable
 from .internals import calling_line, running_loop
 from .loop import current_task
 from .maps.batches import Batches
 from .maps.plan import plan_map
+from .objects.reads import read_state
 from .operations import CancelRequest, now
 from .progress import show
 from .run import ContinueAsNew, Run
@@ -160,11 +161,15 @@ class Context(Calls):
             self._run.refuse("a query or a validator cannot wait: make it a plain def")
 
     async def child(self, function: TypedDefinition[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R:
-        """Runs another function with its own history, and returns its result. Raises `RunFailed`."""
+        """Runs another function with its own history, and returns its result. Raises `RunFailed`.
+
+        It also calls an object: `ctx.child(add.of("ada"), 5)`. If that call completes despite a cancellation, this returns its
+        result, and the next wait raises `CancelledError`.
+        """
         run = self._run
         run.check_access()
         # Format 1 has started its child even if the hint could not be read.
-        if run.rules.format > 1:
+        if run.rules.format > 1 and hasattr(function, "_hint_for"):
             run.convert(function._hint_for, run.rules)
         await await_cancellation(run)
         result = await (child := begin_child(run, function, args, kwargs, True))
@@ -177,6 +182,12 @@ class Context(Calls):
         await await_cancellation(self._run)
         await (child := begin_child(self._run, function, args, kwargs, False))
         return child.workflow_id
+
+    async def read(self, objects: Readable[R], key: str, /) -> R:
+        """Returns the last stored state of an object, or that of a new key. It is recorded as a step, and waits for no call."""
+        if self._run.is_abandoned:
+            await self._never()
+        return cast(R, await read_state(self._run, cast(ClassDefinition, objects), key))
 
     async def map(self, function: TypedDefinition[[T], R], items: Iterable[T], /, *, limit: int) -> list[R]:
         """Runs `function` as a child for each item, at most `limit` (1 to 1,000) at a time, and returns the results in order.

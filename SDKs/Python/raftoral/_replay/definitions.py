@@ -6,7 +6,9 @@ from typing import Any, ParamSpec, Protocol, TypeVar
 
 from .._wire import schema as pb
 from .._wire import values
+from .._wire.object_ids import Callee
 from .._wire.rules import Rules
+from .._wire.states import StateType
 
 P = ParamSpec("P")
 R_co = TypeVar("R_co", covariant=True)
@@ -37,10 +39,34 @@ class Definition(Protocol):
     @property
     def _app(self) -> AppChoices: ...
     @property
+    def _callee(self) -> Callee | None: ...
+    @property
     def _options(self) -> Mapping[str, Any]: ...
     def _hint_for(self, rules: Rules) -> Any: ...
     def _key_of(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str | None: ...
     def _start_fields(self, key: str | None = None) -> dict[str, Any]: ...
+
+
+class ClassDefinition:
+    """A class of objects. It is no protocol, because each run tests for it."""
+
+    name: str
+    _state: StateType
+    _methods: dict[str, Definition]
+
+    def _stand_in(self) -> Definition:
+        """A method without code."""
+        raise NotImplementedError
+
+    async def _fetch(self, client: Any, key: str) -> pb.Payload:
+        """The stored state, or that of a new key."""
+        raise NotImplementedError
+
+
+class Readable(Protocol[R_co]):
+    """An `ObjectClass`, with the type of its state."""
+
+    def read(self, key: str) -> Awaitable[R_co]: ...
 
 
 class _Started(Protocol[R_co]):
@@ -60,5 +86,5 @@ class Host(Protocol):
     # Hears the run, the id and the arguments of each step and child, also in a replay.
     observer: Callable[[Any, str, object], None] | None
 
-    def function(self, name: str) -> Definition: ...
+    def function(self, name: str) -> Definition | ClassDefinition: ...
     def check_payload(self, message: pb.Payloads, what: str) -> None: ...

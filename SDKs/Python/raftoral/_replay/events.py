@@ -7,12 +7,13 @@ from typing import Any
 from .._errors import Mismatch, RunFailed, StepFailed
 from .._wire import schema as pb
 from .._wire.failures import ending, error_of
-from .._wire.names import STREAM_SIGNAL
+from .._wire.names import STATE_NAME, STREAM_SIGNAL
 from . import progress
 from .context import Context
 from .formats import rules_of
 from .ids import well_formed
 from .maps.messages import MAP_NAME
+from .objects.context import ObjectContext
 from .operations import CancelRequest, Child, Step
 from .order import Order
 from .raised import step_error
@@ -25,7 +26,6 @@ from .waits import main_line
 WAKE_SIGNAL = "raftoral/wake"
 # A failure with this source asks the server to pause its step.
 PAUSE_SOURCE = "raftoral/pause"
-_REUSE_REMEDY = "a child can take a used id only after its run has ended, with the option reuse"
 _SERVER_ATTRIBUTES = ("Temporal", "Raftoral", "BuildIds", "BinaryChecksums")
 
 # Gets the attributes and the id of an event.
@@ -69,7 +69,7 @@ def _inherit(run: Run, attributes: pb.SearchAttributes) -> None:
 
 @_on("workflow_execution_started")
 def _started(run: Run, event: pb.WorkflowExecutionStartedEventAttributes, _: int) -> None:
-    run.start(event, Context)
+    run.start(event, ObjectContext if run.holder else Context)
     if event.HasField("memo"):
         progress.inherit(run, event.memo)
     if event.HasField("search_attributes"):
@@ -95,7 +95,9 @@ def complete_task(run: Run) -> None:
 
 @_on("workflow_execution_signaled")
 def _signaled(run: Run, event: pb.WorkflowExecutionSignaledEventAttributes, event_id: int) -> None:
-    if (name := event.signal_name) != STREAM_SIGNAL:
+    if (name := event.signal_name) == STATE_NAME and run.holder:
+        return
+    if name != STREAM_SIGNAL:
         run.message_id = event_id
     if name == WAKE_SIGNAL:
         run.wakeup_count += 1
@@ -225,7 +227,7 @@ def _signal_failed(run: Run, event: pb.SignalExternalWorkflowExecutionFailedEven
 
 @_on("start_child_workflow_execution_initiated")
 def _child_begun(run: Run, event: pb.StartChildWorkflowExecutionInitiatedEventAttributes, event_id: int) -> None:
-    match(run, event.control, event_id).workflow_id = event.workflow_id
+    match(run, event.control, event_id).note_record(event.workflow_id)
 
 
 @_on("child_workflow_execution_started")
@@ -252,7 +254,7 @@ def _child_failed(kind: str, run: Run, event: Any, _: int) -> None:
     cause = (
         event.failure
         if kind == "Failed"
-        else ending(kind, f"{_refusal(event)}: {_REUSE_REMEDY}" if kind == "NotStarted" else "the child has no result")
+        else ending(kind, f"{_refusal(event)}: {child.refusal_remedy}" if kind == "NotStarted" else "the child has no result")
     )
     failure = pb.Failure(message=f"child {child.workflow_id} failed", cause=cause, child_workflow_execution_failure_info=info)
     error = error_of(RunFailed, child.workflow_id, failure, run.rules)

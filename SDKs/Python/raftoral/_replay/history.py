@@ -11,12 +11,13 @@ from typing import Any, cast
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.rules import FORMAT_2, PIN_MARKER, STRICT
-from .definitions import Definition
+from .definitions import ClassDefinition, Definition
 from .draws import Moved
 from .events import HANDLERS, WAKE_SIGNAL, mismatch
 from .formats import rules_of
 from .maps.batch import BatchFunction
 from .maps.messages import MAP_NAME
+from .objects.holder import Holder
 from .operations import Timer
 from .order import Order
 from .run import Run
@@ -125,7 +126,11 @@ def seen_marker(run: Run, held_count: int) -> pb.Command | None:
 def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -> "_Audit | None":
     """The code runs before the events that record its rules and its markers."""
     name = events[0].workflow_execution_started_event_attributes.workflow_type.name
-    run.function = cast(Definition, BatchFunction()) if name == MAP_NAME else run.host.function(name)
+    found = cast(Definition, BatchFunction()) if name == MAP_NAME else run.host.function(name)
+    if isinstance(found, ClassDefinition):
+        run.holder = Holder(run.workflow_id, found, events, kinds.count(_COMPLETED))
+        found = run.holder.method
+    run.function = found
     if _COMPLETED not in kinds:
         run.rules = STRICT if run.function._app._is_strict else FORMAT_2
         return None

@@ -112,7 +112,15 @@ class Task(asyncio.Task[Any]):
         is_cancelled = super().cancel(msg)
         if canceller == "anyio":
             loop.use_cancel_scopes().withhold(self.serial, ready_count)
+        self.tell_awaited(self.cancelling(), canceller == "anyio")
         return is_cancelled
+
+    def tell_awaited(self, level: int, is_by_scope: bool) -> None:
+        awaited = internals.awaited_future(self)
+        while isinstance(awaited, Task):
+            awaited = internals.awaited_future(awaited)
+        if isinstance(awaited, Future):
+            awaited.note_cancelled_waiter(self, level, is_by_scope)
 
     def __hash__(self) -> int:
         return self.serial
@@ -124,6 +132,9 @@ class Future(asyncio.Future[Any]):
     def __init__(self, loop: "RunLoop") -> None:
         asyncio.Future.__init__(self, loop=loop)
         self.serial = next(loop.serials)
+
+    def note_cancelled_waiter(self, task: Task, level: int, is_by_scope: bool) -> None:
+        """A task that waits for it, directly or through other tasks, was cancelled. `level` is its `cancelling()`."""
 
     def __hash__(self) -> int:
         return self.serial

@@ -199,9 +199,24 @@ class Compensation:
         return f"it is not known which step {self.id} undoes: put one undo directly before each ctx.step"
 
 
+class CompensatingCall(NamedTuple):
+    """The call of an object that a saga begins if its block fails."""
+
+    serial: int
+    begin: Callable[[], Operation]
+
+
 class Child(Operation):
     workflow_id = ""
     is_awaited, is_started = True, False
+    refusal_remedy = "a child can take a used id only after its run has ended, with the option reuse"
+
+    def chosen_id(self, workflow_id: str) -> str:
+        """The id without its generated part, which follows the occurrence."""
+        return workflow_id.removesuffix(self.run.key(self.id))
+
+    def note_record(self, workflow_id: str) -> None:
+        self.workflow_id = workflow_id
 
     def note_start(self, run_id: str) -> None:
         self.is_started = True

@@ -30,8 +30,7 @@ def _of_input(packed: pb.Payloads, *target: str) -> bytes:
 
 
 def _of_child(child: Child, packed: pb.Payloads, workflow_id: str) -> bytes:
-    """A generated id follows the occurrence."""
-    return _of_input(packed, workflow_id.removesuffix(child.run.key(child.id)))
+    return _of_input(packed, child.chosen_id(workflow_id))
 
 
 def _asked(operation: Operation) -> bytes:

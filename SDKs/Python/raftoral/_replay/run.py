@@ -24,6 +24,7 @@ from .generators import Generators
 from .ids import StepIDs
 from .loop import IO_REMEDY, Task
 from .maps.messages import MapState
+from .objects.holder import Holder
 from .operations import Timer
 from .order import Order
 from .patches import Patches
@@ -35,6 +36,7 @@ from .wakeups import LostWakeups, Wakeup, describe
 
 # Tells a child or a next run that release 0.5 has never derived keys from its own.
 _NEW_KEYS_HEADER = "raftoral-new-keys"
+_HELD_HEADER = "raftoral-held"
 
 
 class ContinueAsNew(BaseException):
@@ -68,6 +70,10 @@ class Run(RunState):
     was_woken_from_outside = False
     wakeup_count = 0
     result_hint: Any = Any
+    # Only the call of an object has it.
+    holder: Holder | None = None
+    # The ids of the objects that it holds, or an ancestor that waits for it.
+    held_objects: tuple[str, ...] = ()
     report_wakeup: Callable[["Run", Wakeup], object] | None = None
 
     def __init__(self, host: Host, workflow_id: str) -> None:
@@ -120,6 +126,11 @@ class Run(RunState):
     def pin_event_ids(self) -> dict[str, int]:
         return {}
 
+    @functools.cached_property
+    def call_event_ids(self) -> dict[str, int]:
+        """By the workflow ids of the recorded calls of objects."""
+        return {}
+
     def start(self, started: pb.WorkflowExecutionStartedEventAttributes, make_context: Callable[["Run"], object]) -> None:
         self.original_id, self.queue = started.original_execution_run_id, started.task_queue.name
         self.first_run_id = self.original_id
@@ -137,6 +148,8 @@ class Run(RunState):
             self.may_have_old_keys = (_NEW_KEYS_HEADER if is_own else FORMAT_HEADER) not in fields
             if is_own and KEYS_HEADER in fields:
                 self.original_id = values.take(fields[KEYS_HEADER])
+            if is_own and _HELD_HEADER in fields:
+                self.held_objects = tuple(values.take(fields[_HELD_HEADER]))
             if is_own and SIGNALS_HEADER in fields:
                 carried = pb.Payloads.FromString(fields[SIGNALS_HEADER].data).payloads
                 for number, (name, payload) in enumerate(zip(json.loads(carried[0].data), carried[1:], strict=True), 1):
@@ -148,12 +161,19 @@ class Run(RunState):
             # Its callers may name the type themselves.
             if self.rules.is_strict:
                 raise
+        if holder := self.holder:
+            self.held_objects += (holder.object_id,)
+            self.latest_time = holder.granted_time
+            self.main = self.begin_task(variables.run(holder.begin, self, make_context(self), started.input), None, variables)
+            return
         what = f"the input of {function.name}"
         args, kwargs = variables.run(self.rules.unpack_call, function._parameters, started.input, what, self, "input")
         self.main = self.begin_task(function._body(make_context(self), *args, **kwargs), None, variables)
 
     def settle(self) -> None:
         self.was_woken_from_outside = False
+        if holder := self.holder:
+            holder.resume(self)
         begin, finalize = sys.get_asyncgen_hooks()
         # Histories of format 1 lack the steps of a generator's cleanup.
         if self.rules.format > 1:
@@ -164,6 +184,11 @@ class Run(RunState):
                 RunState.settle(self)
         finally:
             sys.set_asyncgen_hooks(begin, finalize)
+        if holder:
+            holder.suspend(self)
+
+    def has_foreign_change(self) -> bool:
+        return self.holder is not None and not self.is_evicted and self.holder.is_seal_broken()
 
     def begin_cleanup(self) -> bool:
         """A branch that the function leaves behind within a saga compensates before the run ends."""
@@ -182,7 +207,7 @@ class Run(RunState):
         self.lost_wakeups = self.lost_wakeups or LostWakeups()
         self.lost_wakeups.ahead.append(wakeup)
 
-    def header_for(self, name: str, needs_format_2: bool) -> pb.Header:
+    def header_for(self, name: str, needs_format_2: bool, is_awaited: bool = True) -> pb.Header:
         """For a child or the next run. If a reset or a restore starts that again under this name, it has the same keys."""
         header = pb.Header(fields=self.header.fields if self.header else {})
         values.put(self.key(name), header.fields[KEYS_HEADER])
@@ -190,6 +215,8 @@ class Run(RunState):
             values.put(None, header.fields[_NEW_KEYS_HEADER])
         if needs_format_2:
             values.put(None, header.fields[FORMAT_HEADER])
+        if is_awaited and self.held_objects:
+            values.put(self.held_objects, header.fields[_HELD_HEADER])
         return header
 
     def is_repeating(self) -> bool:

@@ -9,9 +9,11 @@ from .._errors import Failed, StepFailed, business_failure
 from .._wire.failures import ending, error_of
 from .._wire.stored.annotations import signature
 from .branches import own_branches
+from .definitions import Definition
 from .internals import running_loop
 from .loop import Task, current_task, scopes
-from .operations import Activity, Call, Compensation, Step, StepOptions
+from .objects.calls import prepare_call
+from .operations import Activity, Call, CompensatingCall, Compensation, Step, StepOptions
 from .options import step_id, step_name
 from .run import Run
 
@@ -50,7 +52,7 @@ class SagaState:
 
     def __init__(self, run: Run, parent: "SagaState | None" = None, is_detached: bool = False) -> None:
         self.run, self.parent, self.is_detached = run, parent, is_detached
-        self.compensations: list[Compensation] = []
+        self.compensations: list[Compensation | CompensatingCall] = []
         # The open steps and activities that were called on it or on a saga within it, with their callers.
         self.work: dict[Activity, Task] = {}
         # The arguments of a cancellation that waits for the compensations.
@@ -107,6 +109,17 @@ class SagaState:
         compensation = Compensation(name, *step_id(run, f"undo {name}", chosen_name is not None), call, options, next(run.serials), self)
         self.compensations.append(compensation)
         task.undos.append(compensation)
+
+    def register_call(self, method: Definition, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        """The work is done, so a saga that is already failing takes it, too."""
+        run = self.run
+        if not getattr(method, "_callee", None):
+            run.refuse("undo_call takes the method of an object with its key, as in saga.undo_call(add.of(key), 5)")
+        if self not in current_task(run).current_scopes() or self not in run.sagas:
+            run.refuse("undo_call works only within the block of its saga: await the call and register its compensation there")
+        if any(saga.is_nesting_unclear for saga in self.lineage()):
+            run.refuse(_NESTING_REMEDY)
+        self.compensations.append(CompensatingCall(next(run.serials), prepare_call(run, method, args, kwargs, True, "undo")))
 
     def bind(self, step: Step, body: Callable[[Any], object], is_name_chosen: bool) -> None:
         """Registers the option `undo` of a step. A single attempt or a fallback of the step does not suit its compensation."""
@@ -191,22 +204,27 @@ class SagaState:
                     self.compensations += inner.compensations
                     inner.compensations = []
 
+    def begin_step(self, compensation: Compensation) -> Step | None:
+        if compensation.is_bound and (undone := compensation.undone):
+            # A step that was never scheduled cannot have acted.
+            if not undone.event_id:
+                return None
+            result = None if undone.stored_result is None else undone.read(undone.stored_result)
+            compensation.call = compensation.call[0], (result,), {}
+        step = Step(self.run, compensation.id, compensation.name, compensation.call)
+        step.options = compensation.options
+        step.has_key, step.compensation = compensation.has_key, compensation
+        step.variables = compensation.variables
+        return step
+
     async def compensate(self, error: BaseException) -> None:
         # It takes no serial, because those order the sets of tasks in recorded runs.
         self.undoing = asyncio.Future()
         await self.stop()
         failures = []
         for compensation in sorted(self.compensations, key=lambda one: -one.serial):
-            if compensation.is_bound and (undone := compensation.undone):
-                # A step that was never scheduled cannot have acted.
-                if not undone.event_id:
-                    continue
-                result = None if undone.stored_result is None else undone.read(undone.stored_result)
-                compensation.call = compensation.call[0], (result,), {}
-            step = Step(self.run, compensation.id, compensation.name, compensation.call)
-            step.options = compensation.options
-            step.has_key, step.compensation = compensation.has_key, compensation
-            step.variables = compensation.variables
+            if not (step := compensation.begin() if isinstance(compensation, CompensatingCall) else self.begin_step(compensation)):
+                continue
             await self.outlast([step])
             if failure := step.exception():
                 failures.append(failure)

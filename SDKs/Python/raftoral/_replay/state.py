@@ -106,6 +106,10 @@ class RunState(RunLoop):
     def is_over(self) -> bool:
         return self.main.done()
 
+    def has_foreign_change(self) -> bool:
+        """Whether something else than its code has changed the state of its object."""
+        return False
+
     def has_recorded_work(self) -> bool:
         return _has_work(self.recorded.values()) if self.recorded else False
 

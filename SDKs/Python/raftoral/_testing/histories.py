@@ -6,15 +6,16 @@ import json
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
 from google.protobuf import json_format
 
-from .._app import App, Function
+from .._app import App
 from .._errors import UsageError
 from .._replay import internals
+from .._replay.definitions import ClassDefinition, Definition
 from .._replay.events import mismatch
 from .._replay.history import OWN_ENDS, feed
+from .._replay.objects.holder import grant_in
 from .._replay.run import Run
 from .._replay.waits import check_waits
 from .._wire import schema as pb
@@ -34,7 +35,7 @@ class _Host:
         self.app = app
         self.variables = contextvars.copy_context()
 
-    def function(self, name: str) -> Function[..., Any]:
+    def function(self, name: str) -> Definition | ClassDefinition:
         return self.app._function(name)
 
     def check_payload(self, message: pb.Payloads, what: str) -> None:
@@ -50,6 +51,9 @@ async def _decode(history: pb.History, codec: Codec | None, store: Location | No
 def _check(host: _Host, history: pb.History, codec: Codec | None, store: Location | None) -> None:
     asyncio.run(_decode(history, codec, store))
     events = list(history.events)
+    # A call that has never had its key has run no code.
+    if events[0].workflow_execution_started_event_attributes.workflow_type.name in host.app._objects and not grant_in(events):
+        return
     run: Run
 
     def renew() -> Run:

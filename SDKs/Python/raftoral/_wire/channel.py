@@ -18,7 +18,7 @@ from .pool import Method, Request, Response
 from .readers import offload_readable
 from .references import REFERENCE_ENCODING
 from .settings import Settings
-from .statuses import refuses_size
+from .statuses import refuses_backlog, refuses_size
 from .transfers import Transfers
 
 # The connections of one client. Further calls wait for room.
@@ -104,6 +104,8 @@ class Call:
         if code == UNSENT:
             self.until = self.until and self.until + now - self.began
             return self.attempt()
+        if refuses_backlog(code, text):
+            return self.give_up(code, text)
         self.until = self.until or now + self.patience
         is_too_large = refuses_size(code, text, len(self.data))
         if (code in PASSING_CODES or code == "UNKNOWN") and not is_too_large:

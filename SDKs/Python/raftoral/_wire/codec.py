@@ -8,6 +8,7 @@ from google.protobuf.message import Message
 
 from .._errors import UsageError
 from . import schema as pb
+from .names import STATE_NAME
 from .references import REFERENCE_ENCODING
 from .values import NOTES_KEY, PIN_MARKER, SEALED_NOTES_KEY
 
@@ -48,7 +49,8 @@ class Codec(Protocol):
 def payloads_of(message: Message, boxes: Boxes, which: Literal["values", "movable", "references"] = "values") -> Iterator[pb.Payload]:
     """Yields the payloads. Adds each `Any` and each ticket with a digest to `boxes`, with its unpacked content.
 
-    All values can move to a store, except the inputs of activities: Temporal's SDKs cannot read a reference.
+    All values can move to a store, except the inputs of activities: Temporal's SDKs cannot read a reference. The state of an
+    object stays, too, because it outlives the files of a store.
     """
     name = message.DESCRIPTOR.name
     if isinstance(message, pb.Payload):
@@ -68,6 +70,8 @@ def payloads_of(message: Message, boxes: Boxes, which: Literal["values", "movabl
         # No other marker holds a value of the user.
         if message.marker_name == PIN_MARKER:
             yield from payloads_of(message.details["value"], boxes, which)
+        elif message.marker_name == STATE_NAME and which != "movable":
+            yield from payloads_of(message.details["state"], boxes, which)
     elif name == "Any":
         box: Any = message
         if kind := box.type_url.partition("/temporal.api.update.v1.")[2]:

@@ -67,9 +67,17 @@ def _readable(source: Any, what: str) -> Hint:
     raise UsageError(f"{what} cannot be stored and read as {hint}: {remedy}")
 
 
+def admits(source: Any, value: object, what: str) -> bool:
+    """False for None or bytes that do not fit the hint. Their payloads are no JSON, so reading and writing do not check them."""
+    if value is not None and not isinstance(value, bytes):
+        return True
+    hint = _readable(source, what)
+    return hint.admits_any or value in hint.literals or any(one.admits(type(value)) for one in hint.bare_members)
+
+
 def _check_answer(value: object, source: Any, what: str) -> None:
     hint = _readable(source, what)
-    if not (hint.admits_any or value in hint.literals or any(one.admits(type(value)) for one in hint.bare_members)):
+    if not admits(source, value, what):
         raise Unfit(f"{what} does not fit its type hint: the step was completed with {type(value).__name__}, but returns {hint}")
 
 

@@ -22,6 +22,11 @@ _SIZE_WORDS = re.compile(
 )
 
 
+def refuses_backlog(code: str, text: str) -> bool:
+    """The key of an object has too many waiting calls. Retries would only move that backlog into the callers."""
+    return code == "RESOURCE_EXHAUSTED" and "has a backlog of" in text
+
+
 def refuses_size(code: str, text: str, byte_count: int) -> bool:
     """gRPC has one code for an overload, which passes, and for a request that is too large. Only the words differ."""
     if code == "RESOURCE_EXHAUSTED" and byte_count > _REQUEST_BYTE_COUNT_MAX:

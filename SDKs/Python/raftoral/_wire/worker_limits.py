@@ -16,6 +16,7 @@ class WorkerLimits:
     takes_streams: bool = False
     pauses_steps: bool = False
     finishes_steps: bool = False
+    has_objects: bool = False
 
     @classmethod
     def of(cls, response: pb.GetWorkerLimitsResponse) -> Self:

@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from .._errors import UsageError
 from .._replay.forecast import forecast_after
 from .._replay.history import has_unsent_records, seen_marker
+from .._replay.objects.calls import ObjectCall
 from .._replay.operations import Activity, Step
 from .._replay.run import Run
 from .._replay.state import Operation
@@ -38,6 +39,8 @@ class Decisions:
     sent = 0.0
     # A new step that chooses to pause or has the option `undo`, unless the server is known to offer these.
     pausing: Activity | None = None
+    # A new call of an object, unless the server is known to have objects.
+    calling: ObjectCall | None = None
 
     def __init__(self, runs: TaskOwner, run_id: str, entry: Entry, started_id: int) -> None:
         self.runs, self.worker, self.run_id = runs, runs.worker, run_id
@@ -83,6 +86,8 @@ class Decisions:
             run.notes.clear()
         self.closing = run.closing_command()
         if self.closing:
+            if run.holder:
+                self.closing = run.holder.close(self.closing, completion, self.worker.client.limits.payload_bytes)
             self.withdrawn = list(run.open.values())
             last = [seen_marker(run, 0), self.closing]
         else:
@@ -131,6 +136,8 @@ class Decisions:
             run.unsent.pop(operation.id).write(completion)
             if not is_step:
                 byte_count += commands[-1].ByteSize()
+                if isinstance(operation, ObjectCall) and not self.worker.client.limits.has_objects:
+                    self.calling = operation
 
     def has_room(self, open_count: int, other_step_count: int) -> bool:
         limits = self.worker.client.limits
@@ -148,7 +155,7 @@ class Decisions:
 
     def needs_preparation(self, completion: Completion) -> bool:
         is_large = self.entry.run.has_store and self.worker.channel.transfers.is_large(completion)
-        return bool(self.worker.client.settings.codec or self.pausing or is_large)
+        return bool(self.worker.client.settings.codec or self.pausing or self.calling or is_large)
 
     def needs_room_in_parent(self, completion: Completion) -> bool:
         run = self.entry.run

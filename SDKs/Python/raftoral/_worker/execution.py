@@ -30,6 +30,10 @@ _KEY_REMEDY = (
     "To continue this run, deploy a body that uses a key of its own and run 'raftoral step retry', "
     "or see to the effect yourself and run 'raftoral step complete'. Guard a new name with ctx.patched"
 )
+_STATE_REMEDY = (
+    "a step or a query has changed ctx.state, which no replay repeats: "
+    "deploy a step that returns the value for the method to store, and run 'raftoral step retry'"
+)
 _LOSS_REMEDY = (
     "Without it, the attempt counts as lost, and its step is retried, fails or pauses. "
     "Check the run with 'raftoral workflow describe', and answer a paused step with 'raftoral step'"
@@ -142,6 +146,9 @@ class Execution:
         if self.unknown_key:
             self.news = "failure"
             return reports.pause("UnknownKey", f"{self.unknown_key}. {_KEY_REMEDY}")
+        if self.step.run.has_foreign_change():
+            self.news = "failure"
+            return reports.pause("ChangedState", _STATE_REMEDY)
         if self.abortion and (error is not None or self.is_reported and (self.knows_abortion or not self.lease.is_last())):
             return self.aborted(self.abortion)
         self.news = "result" if error is None else "failure"

@@ -18,7 +18,7 @@ async def serving(make_worker: Callable[[], Worker]) -> AsyncIterator[None]:
     worker = make_worker()
     async with contextlib.AsyncExitStack() as stack:
         # An app without functions is refused at once.
-        if not worker.client.settings.is_lazy or not worker.app._functions:
+        if not worker.client.settings.is_lazy or not worker.app._has_code:
             await stack.enter_async_context(worker.running())
             yield
             return

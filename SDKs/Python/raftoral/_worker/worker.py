@@ -14,7 +14,7 @@ from .._client.limits import Limits
 from .._client.loops import are_threads_greenlets
 from .._client.schedules import Declarations
 from .._errors import UsageError, log
-from .._replay.definitions import Definition
+from .._replay.definitions import ClassDefinition, Definition
 from .._replay.run import Run
 from .._replay.variables import snapshot
 from .._wire import schema as pb
@@ -65,7 +65,11 @@ class _App(Protocol):
     def _on_max_attempts(self) -> str | None: ...
     @property
     def _functions(self) -> Mapping[str, Target]: ...
-    def _function(self, name: str) -> Definition: ...
+    @property
+    def _objects(self) -> Mapping[str, ClassDefinition]: ...
+    @property
+    def _has_code(self) -> bool: ...
+    def _function(self, name: str) -> Definition | ClassDefinition: ...
 
 
 def _queues(app: _App, options: ServeOptions) -> list[str]:
@@ -128,7 +132,7 @@ class Worker:
         queues = [{"name": app.queue}, *([self.sticky_queue] if self.runs.cache.count_max else [])] if app.queue in self.queues else []
         self.polls = [Polls(self, pb.PollWorkflowTaskQueue, queue, self.runs.take, self.poll) for queue in queues]
 
-    def function(self, name: str) -> Definition:
+    def function(self, name: str) -> Definition | ClassDefinition:
         return self.app._function(name)
 
     def check_payload(self, message: pb.Payloads, what: str) -> None:
@@ -143,8 +147,12 @@ class Worker:
 
     @contextlib.asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
-        if not self.app._functions:
+        if not self.app._has_code:
             raise UsageError(f"the app '{self.app.queue}' has no functions: import their modules first, or use connect")
+        for name, objects in self.app._objects.items():
+            if not objects._methods:
+                raise UsageError(f"the class {name} has no methods, so all its calls would fail: import their modules first")
+            await self.client.require_objects(name)
         if self.app._on_max_attempts == "pause":
             await self.client.require_pauses(f"the app '{self.app.queue}'", CONNECT_SECONDS)
         await self.app._limits.declare(self.client)

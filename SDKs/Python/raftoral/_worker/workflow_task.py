@@ -143,6 +143,8 @@ class WorkflowTask(Decisions):
         return prepared
 
     async def prepare(self, completion: Completion, moves_all: bool = False) -> Completion:
+        if self.calling:
+            await self.worker.client.require_objects(f"'{self.calling.callee.object_id}'", self.worker.lease)
         if self.pausing:
             await self.worker.client.require_pauses(f"the step {self.pausing.id}", self.worker.lease, self.pausing.is_bound)
         run = self.entry.run

@@ -62,6 +62,8 @@ def relearn_limits(run: Run) -> None:
 def _check(run: Run, function: Definition, items: object, limit: object) -> None:
     if not hasattr(function, "_start_fields"):
         run.refuse("ctx.map runs a durable function for each item: declare one with @app.function, and call ctx.step there")
+    if function._callee:
+        run.refuse("ctx.map cannot run a method: map a function that calls it with ctx.child")
     if unfit := function._options.keys() & {"id", "reuse", "delay", "signal"}:
         run.refuse(f"the function of a map cannot have the option {min(unfit)}: remove it")
     if type(limit) is not int or not 1 <= limit <= LIMIT_MAX:

@@ -1,0 +1,107 @@
+"""The calls of objects that a run makes. Each is a child whose id acts once."""
+
+import functools
+from collections.abc import Callable
+from typing import Any
+
+from ..._errors import RunFailed
+from ..._wire import schema as pb
+from ..._wire import values
+from ..._wire.failures import ending, error_of
+from ..._wire.messages import command, duration
+from ..._wire.object_ids import Callee
+from ..._wire.rules import STRICT, digest
+from ..definitions import Definition
+from ..ids import well_formed
+from ..loop import Future, Task
+from ..operations import Child
+from ..run import Run
+from ..state import changed
+
+_DELAY_HEADER = "raftoral-delay"
+
+
+class ObjectCall(Child):
+    """If it succeeds although it was cancelled, its caller gets the result, and the cancellation at its next wait."""
+
+    run: Run
+    refusal_remedy = "check the quotas of the namespace, and that no ordinary workflow has this id"
+    # A scope of anyio repeats its cancellation by itself.
+    is_in_cancelled_scope = False
+
+    def __init__(self, run: Run, operation_id: str, callee: Callee, start: pb.Command, has_derived_id: bool) -> None:
+        super().__init__(run, operation_id, callee.method)
+        self.callee, self.command, self.has_derived_id = callee, start, has_derived_id
+        attributes = start.start_child_workflow_execution_command_attributes
+        self.workflow_id = attributes.workflow_id
+        self.is_awaited = attributes.parent_close_policy != pb.PARENT_CLOSE_POLICY_ABANDON
+        # The cancelled tasks that wait for it, from the innermost, with their `cancelling()` after the first request.
+        self.levels: dict[Task, int] = {}
+
+    def chosen_id(self, workflow_id: str) -> str:
+        return "" if self.has_derived_id else workflow_id
+
+    def note_record(self, workflow_id: str) -> None:
+        super().note_record(workflow_id)
+        self.run.call_event_ids[workflow_id] = self.event_id
+
+    def write(self, completion: pb.RespondWorkflowTaskCompletedRequest) -> None:
+        """After a deploy, a new call may derive the id of a recorded one. Joining that could lose a call, and another id double one."""
+        if self.has_derived_id and (event_id := self.run.call_event_ids.get(self.workflow_id)):
+            self.run.stall(changed(event_id, f"a call of '{self.callee.object_id}'", f"gives its arguments to {self.id}"))
+        super().write(completion)
+
+    def note_cancelled_waiter(self, task: Task, level: int, is_by_scope: bool) -> None:
+        self.levels[task] = min(level, self.levels.get(task, level))
+        self.is_in_cancelled_scope |= is_by_scope
+
+    def end(self, result: pb.Payloads | None = None, error: BaseException | None = None) -> None:
+        if self.is_unwanted and not error:
+            self.is_unwanted = False
+            if self.cancel_message is None or not self.is_in_cancelled_scope:
+                self.run.idle_waiters.append(idle := Future(self.run))
+                idle.add_done_callback(self.cancel_waiters)
+        super().end(result, error)
+
+    def cancel_waiters(self, _: object) -> None:
+        """A task that has left its timeout meanwhile has taken that request back. The others keep their counts."""
+        counts = {task: task.uncancel() for task, level in reversed(self.levels.items()) if not task.done() and task.cancelling() >= level}
+        for task, count in counts.items():
+            # An outer task passes the request on.
+            if task.cancelling() == count:
+                was_unwanted = task.is_unwanted
+                task.cancel(self.cancel_message)
+                task.is_unwanted = was_unwanted
+            task.tell_awaited(self.levels[task], False)
+
+
+def prepare_call(
+    run: Run, method: Definition, args: tuple[Any, ...], kwargs: dict[str, Any], is_awaited: bool, kind: str = "child"
+) -> Callable[[], ObjectCall]:
+    """Stores the arguments, and returns what begins the call."""
+    callee, options = method._callee, method._options
+    assert callee
+    title = f"{method.name}.{callee.method}"
+    name = f"{kind} {title} {callee.key}"
+    if is_awaited and callee.object_id in run.held_objects:
+        reason = f"this run, or one that waits for it, holds '{callee.object_id}': use ctx.start_child, or call a plain function"
+        raise error_of(RunFailed, title, ending("Deadlock", reason))
+    try:
+        packed = STRICT.pack_arguments(method._parameters, args, kwargs, what := f"the input of {title}")
+        run.host.check_payload(whole := callee.input(packed), what)
+    except Exception as error:  # noqa: BLE001
+        run.stall(error)
+    source = f"keys {name} {options.get('id', '')} {digest(method._parameters, args, kwargs, packed)}"
+    header = run.header_for(keys_name := run.next_id(source), True, is_awaited)
+    if "delay" in options:
+        span = duration(options["delay"])
+        values.put(span["seconds"] * 1_000 + span["nanos"] // 1_000_000, header.fields[_DELAY_HEADER])
+    operation_id = well_formed(run.next_id(name))
+    start = command(
+        "start_child_workflow_execution", workflow_id=options.get("id") or callee.workflow_id(run.key(keys_name)), input=whole,
+        parent_close_policy=pb.PARENT_CLOSE_POLICY_TERMINATE if is_awaited else pb.PARENT_CLOSE_POLICY_ABANDON,
+        control=operation_id, header=header, workflow_task_timeout=duration(method._app._lease), **method._start_fields(),
+    )  # fmt: skip
+    if run.host.observer:
+        run.host.observer(run, operation_id, (options.get("id"), args, kwargs))
+    return functools.partial(ObjectCall, run, operation_id, callee, start, "id" not in options)

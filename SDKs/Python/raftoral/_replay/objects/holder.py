@@ -1,0 +1,157 @@
+"""A run that is the call of an object: it gets the state with its key, and stores it with its result."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from ..._errors import Failed, Unfit, UsageError
+from ..._wire import schema as pb
+from ..._wire import values
+from ..._wire.failures import failure_of
+from ..._wire.messages import command
+from ..._wire.names import STATE_NAME
+from ..._wire.object_ids import key_in, object_id
+from ..._wire.rules import STRICT, admits
+from ..._wire.states import STATE_BYTE_COUNT_MAX
+from ..._wire.stored.unknown import UnknownFields
+from ..definitions import ClassDefinition, Definition
+from ..state import RunState, marker
+
+_SERVER_IDENTITY = "history-service"
+_REFUSALS = "UnknownMethod", "BadArguments"
+
+
+def grant_in(events: Sequence[pb.HistoryEvent]) -> pb.HistoryEvent | None:
+    """The event that has brought the key and the state. A reset to the first task may add a second one."""
+    found = None
+    for event in events:
+        if (kind := event.event_type) == pb.EVENT_TYPE_WORKFLOW_TASK_COMPLETED:
+            break
+        if kind == pb.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED:
+            signal = event.workflow_execution_signaled_event_attributes
+            if (signal.signal_name, signal.identity) == (STATE_NAME, _SERVER_IDENTITY) and not signal.HasField("external_workflow_execution"):
+                found = event
+    return found
+
+
+def _method_name(packed: pb.Payloads) -> str:
+    try:
+        return name if isinstance(name := values.unpack(packed), str) else ""
+    except (ValueError, RecursionError):
+        return ""
+
+
+def _fingerprint(state: object) -> int:
+    try:
+        return hash(values.to_json(state))
+    except UsageError:
+        return hash(repr(state))
+
+
+async def _fail(refusal: Failed) -> None:
+    raise refusal
+
+
+class Holder:
+    state: Any = None
+    unknown: UnknownFields | None = None
+    # The last new state that the code has got.
+    fresh: pb.Payload | None = None
+    # The states that the code has cleared, with their fingerprints.
+    cleared: tuple[tuple[object, int], ...] = ()
+    refusal: Failed | None = None
+    # A hash of the state as the code has left it.
+    seal: int | None = None
+
+    def __init__(self, workflow_id: str, objects: ClassDefinition, events: Sequence[pb.HistoryEvent], task_count: int) -> None:
+        """`task_count` is the number of completed workflow tasks."""
+        key, grant = key_in(workflow_id, objects.name), grant_in(events)
+        if key is None or grant is None:
+            raise UsageError(
+                f"{objects.name} is a class of objects, but the server has given this run no key: "
+                "call it as method.of(key), on a Raftoral cluster whose nodes are all newer than 0.5.0"
+            )
+        self.key, self.object_id, self.type = key, object_id(objects.name, key), objects._state
+        self.granted_time = grant.event_time.seconds + grant.event_time.nanos / 1e9
+        # A part of a message would keep the whole history in memory.
+        given = grant.workflow_execution_signaled_event_attributes.input.payloads
+        self.stored = pb.Payload.FromString(given[0].SerializeToString()) if given else None
+        self.has_begun = task_count > 0
+        name = _method_name(events[0].workflow_execution_started_event_attributes.input)
+        self.method: Definition = objects._methods.get(name) or objects._stand_in()
+        if task_count == 1 and (end := events[-1].workflow_execution_failed_event_attributes.failure).application_failure_info.type in _REFUSALS:
+            self.refusal = Failed(end.message, type=end.application_failure_info.type)
+        elif name not in objects._methods:
+            self.refuse("UnknownMethod", f"{objects.name} has no method {name!r:.200}, but {sorted(objects._methods)}")
+
+    def refuse(self, kind: str, reason: str) -> None:
+        """A wrong call must not hold its key. But one that has begun may have acted, so there the code is wrong."""
+        if self.has_begun:
+            raise UsageError(f"{reason}. The call has begun with other code: restore that until it has ended")
+        self.refusal = Failed(f"{reason}. Correct the call or the workers, and call again with a new id", type=kind)
+
+    def begin(self, run: RunState, context: object, packed: pb.Payloads) -> Any:
+        """Returns the coroutine of the call."""
+        if not self.refusal:
+            try:
+                args, kwargs = self.arguments(run, pb.Payloads(payloads=packed.payloads[1:]))
+            except (TypeError, ValueError) as error:
+                self.refuse("BadArguments", f"{self.method.name} cannot take its arguments: {error}")
+        if self.refusal:
+            return _fail(self.refusal)
+        if self.stored is None:
+            self.renew(run)
+        else:
+            self.state, self.unknown = self.type.read(self.stored, run, "state")
+        return self.method._body(context, *args, **kwargs)
+
+    def arguments(self, run: RunState, packed: pb.Payloads) -> tuple[list[Any], dict[str, Any]]:
+        parameters, what = self.method._parameters, "the input"
+        args, kwargs = STRICT.unpack_call(parameters, packed, what, run, "input")
+        hints = [*map(parameters.hint, range(len(args))), *map(parameters.hint_by_name, kwargs)]
+        for value, hint in zip((*args, *kwargs.values()), hints, strict=True):
+            if not admits(hint, value, what):
+                raise Unfit(f"{what} has {type(value).__name__} where its type hint says {getattr(hint, '__name__', hint)}")
+        return args, kwargs
+
+    def renew(self, run: RunState) -> None:
+        """A pin keeps the defaults, which a replay could draw again, and a deploy could change."""
+        if (fresh := run.pinned(key := run.next_id("state"))) is None:
+            run.pin(key, fresh := self.type.new())
+        self.fresh = fresh
+        self.state, self.unknown = self.type.read(fresh, run, f"read {key}")
+
+    def clear(self, run: RunState) -> None:
+        self.cleared += ((self.state, _fingerprint(self.state)),)
+        self.renew(run)
+
+    def is_seal_broken(self) -> bool:
+        return self.seal is not None and self.seal != _fingerprint(self.state)
+
+    def suspend(self, run: RunState) -> None:
+        self.seal = None if run.is_evicted or run.is_over() else _fingerprint(self.state)
+
+    def resume(self, run: RunState) -> None:
+        """A change from outside would be stored only while the run stays cached. The task's retry replays the run without it."""
+        if run.has_foreign_change():
+            run.refuse(f"a step or a query has changed {self.type.what}, which is discarded: return the value, and store it in the method")
+        self.seal = None
+
+    def change(self) -> pb.Payloads | None:
+        """What the call stores. None leaves the state as it is, and no payload clears it."""
+        if any(former is not self.state and _fingerprint(former) != seal for former, seal in self.cleared):
+            raise UsageError(f"{self.method.name} has changed the former state after ctx.clear(): read ctx.state again, or change a copy")
+        written = self.type.write(self.state, self.unknown)
+        # The next call of a new key must see the same drawn defaults.
+        if self.fresh is not None and (self.cleared or not self.type.is_drawn) and written.data == self.fresh.data:
+            return None if self.stored is None else pb.Payloads()
+        return None if self.stored is not None and written == self.stored else pb.Payloads(payloads=[written])
+
+    def close(self, closing: pb.Command, completion: pb.RespondWorkflowTaskCompletedRequest, payload_byte_count_max: int) -> pb.Command:
+        """Adds the state to the task that completes the call. Returns the command that ends the call."""
+        if closing.command_type != pb.COMMAND_TYPE_COMPLETE_WORKFLOW_EXECUTION or (change := self.change()) is None:
+            return closing
+        if (size := change.ByteSize()) > (limit := min(STATE_BYTE_COUNT_MAX, payload_byte_count_max)):
+            reason = f"the state of '{self.object_id}' would have {size} bytes, and may have {limit}: divide it among several keys"
+            return command("fail_workflow_execution", failure=failure_of(Failed(reason, type="BadState")))
+        completion.commands.append(marker(STATE_NAME, state=change))
+        return closing

@@ -1,0 +1,79 @@
+"""Reads and writes the states of one class of objects. They are strict in any app."""
+
+import functools
+from typing import Any
+
+from .._errors import Unfit, Unstorable
+from . import schema as pb
+from .rules import STRICT, Pins, admits
+from .stored.building import problem_of
+from .stored.hints import hint_of
+from .stored.shapes import Problem
+from .stored.unknown import UnknownFields
+from .values import NOTES_KEY, pack
+
+# A state with its notes, before and after the codec.
+STATE_BYTE_COUNT_MAX = 1 << 20
+# Pydantic's errors for constraints. Other validators may depend on the clock, or on the form of their input.
+_CONSTRAINTS = "greater_than", "less_than", "multiple_of", "too_", "string_too_", "string_pattern", "decimal_max", "decimal_whole"
+
+
+class StateType:
+    # New states have differed, as with a default from the clock.
+    is_drawn = False
+
+    def __init__(self, class_name: str, hint: Any, is_remote: bool) -> None:
+        self.hint, self.is_remote = hint, is_remote
+        self.what = f"the state of {class_name}"
+        self.sample: tuple[object, pb.Payload] | None = None
+
+    def new(self) -> pb.Payload:
+        """The state of a key that has none."""
+        if self.hint is Any:
+            return pack(None).payloads[0]
+        self.sample = self.sample or (first := self.hint(), self.write(first))
+        if (value := self.hint()) == self.sample[0]:
+            return self.sample[1]
+        payload = self.write(value)
+        self.is_drawn |= payload != self.sample[1]
+        return payload
+
+    def read(self, payload: pb.Payload, pins: Pins | None = None, key: str = "") -> tuple[Any, UnknownFields | None]:
+        value = STRICT.take(payload, self.hint, self.what, pins, key)
+        # Another app may declare only the fields that it needs.
+        if self.is_remote or not (hint := hint_of(self.hint)).records:
+            return value, None
+        try:
+            unknown = UnknownFields(value, payload.data, payload.metadata.get(NOTES_KEY, b""), hint)
+        except (Problem, ValueError) as problem:
+            raise Unfit(f"{self.what} does not fit its type hint: {problem}") from None
+        return value, unknown if unknown.owners else None
+
+    def write(self, value: object, unknown: UnknownFields | None = None) -> pb.Payload:
+        if not admits(self.hint, value, self.what):
+            raise Unstorable(f"{self.what} cannot be {type(value).__name__}: to remove it, call ctx.clear()")
+        noted = STRICT.put(value, payload := pb.Payload(), self.hint, self.what)
+        try:
+            if (is_loose := b'"loose":true' in noted) or self.has_constraints:
+                self.validate(payload.data, is_loose)
+            if unknown:
+                payload.data, payload.metadata[NOTES_KEY] = unknown.added_to(value, noted)
+        except Problem as problem:
+            raise Unstorable(f"{self.what} cannot be stored: {problem}") from None
+        return payload
+
+    @functools.cached_property
+    def has_constraints(self) -> bool:
+        return any(one.constrained for one in hint_of(self.hint)._reachable())
+
+    def validate(self, data: bytes, is_loose: bool) -> None:
+        """An assignment is not validated. What it has broken would stall a later call, which is not to blame."""
+        hint = hint_of(self.hint)
+        try:
+            if hint.reads_json:
+                hint.adapter.validate_json(data, by_name=True)
+        except Exception as error:  # noqa: BLE001
+            if is_loose or any(one["type"].startswith(_CONSTRAINTS) for one in getattr(error, "errors", list)()):
+                raise problem_of(error, hint) from None
+        if is_loose:
+            raise Problem("has a field that does not fit its type hint")

@@ -1,0 +1,108 @@
+"""Keeps the stored fields that the classes of this release lack, so that a state survives a rollback."""
+
+from typing import Any, NamedTuple
+
+from ..values import from_json, to_json
+from .gaps import Found, records_in
+from .hints import Hint
+from .records import Record
+from .removals import retired
+from .shapes import MAPPINGS, PLAIN, SEQUENCES, Problem, spread
+from .writer import Writer, Written
+
+_REMEDY = "declare the field again, or change the instance in place. __retired_fields__ deletes the field from all keys"
+# By kind: the details that refer to other shapes.
+_LINKS: dict[str, tuple[int, ...]] = {
+    **dict.fromkeys((*SEQUENCES, "key", "inexact"), (1,)),
+    **dict.fromkeys((*MAPPINGS, "record", "root", "object"), (1, 2)),
+    "normalized": (1, 3),
+}
+
+
+def _unknown_keys(found: Found) -> list[str]:
+    record = found.record
+    if not (ignored := found.ignored) or record.allows_extras:
+        return []
+    keys = [key for key in ignored if key not in record.derived and key not in retired(record.cls)]
+    absent = [name for name in found.absent if name not in record.excluded]
+    if keys and absent and all(map(found.has_default, absent)):
+        remedy = f"if the field was renamed, give it validation_alias={keys[0]!r}, and else list that name in __retired_fields__"
+        raise Problem(f"takes its default, while the stored {keys[0]!r} is ignored; {remedy}", *found.path, absent[0])
+    # A validator has made new fields of the former ones. If these stayed, it would later overwrite the new ones.
+    return [] if absent else keys
+
+
+class _Owner(NamedTuple):
+    found: Found
+    keys: list[str]
+
+
+class UnknownFields:
+    """They follow their instance. Nothing tells whether they belong to another that replaces it, so that is refused."""
+
+    def __init__(self, value: object, text: bytes, noted: bytes, hint: Hint) -> None:
+        """Raises `Problem` for a field that seems renamed."""
+        self.data = from_json(text)
+        self.loaded = {id(one.value): one for one in records_in(value, self.data, hint)}
+        self.owners = {key: _Owner(one, keys) for key, one in self.loaded.items() if (keys := _unknown_keys(one))}
+        self.notes: dict[str, Any] = from_json(noted) if noted and self.owners else {}
+        # By the id of a stored mapping.
+        self.positions: dict[int, dict[str, int]] = {}
+
+    def shape_at(self, *path: Any) -> int:
+        data, index = self.data, int(self.notes.get("root", PLAIN))
+        for step in path:
+            while index and (shape := self.notes["shapes"][index])[0] in ("inexact", "normalized", "object"):
+                index = shape[2 if shape[0] == "object" else 1]
+            if not index or shape[0] not in _LINKS:
+                return PLAIN
+            if shape[0] == "root":
+                index = shape[2][0]
+                continue
+            parts = shape[2 if shape[0] == "record" else 1]
+            if isinstance(data, dict) and id(data) not in self.positions:
+                self.positions[id(data)] = {key: position for position, key in enumerate(data)}
+            index = parts[0 if len(parts) == 1 else self.positions[id(data)][step] if isinstance(data, dict) else step]
+            data = data[step]
+        return index
+
+    def added_to(self, value: object, noted: bytes) -> tuple[bytes, bytes]:
+        """The data and the notes of the changed value. `noted` has its notes without these fields."""
+        data, root = (writer := _Keeper(self)).split(value)
+        new_classes = {cls for key, cls in writer.met.items() if key not in self.loaded}
+        for key, (found, keys) in self.owners.items():
+            if key not in writer.met and (found.record.cls in new_classes or not found.path):
+                raise Problem(f"is stored but unknown to this code, which may have replaced its instance; {_REMEDY}", *found.path, keys[0])
+        notes = from_json(noted or b"{}") | {"shapes": list(writer.table), "root": root}
+        return to_json(data), to_json(notes | {"forms": writer.forms} if writer.forms else notes)
+
+
+class _Keeper(Writer):
+    def __init__(self, fields: UnknownFields) -> None:
+        super().__init__()
+        self.fields = fields
+        self.met: dict[int, type] = {}
+
+    def adopt(self, index: int) -> int:
+        """Copies a shape from the stored table."""
+        if not index:
+            return PLAIN
+        shape = [tuple(one) if isinstance(one, list) else one for one in self.fields.notes["shapes"][index]]
+        for at in _LINKS.get(str(shape[0]), ()):
+            shape[at] = tuple(map(self.adopt, link)) if isinstance(link := shape[at], tuple) else self.adopt(link)
+        return self.shape(*shape)
+
+    def record(self, record: Record, value: Any, given: Any) -> Written:
+        data, index = super().record(record, value, given)
+        self.met[id(value)] = record.cls
+        owner = self.fields.owners.get(id(value))
+        if not owner or (shape := list(self.table)[index])[0] != "record":
+            return data, index
+        found, keys = owner
+        shapes = (*spread(shape[2], len(data)), *(self.adopt(self.fields.shape_at(*found.path, key)) for key in keys))
+        depth = len(found.path)
+        for path, kind in self.fields.notes.get("forms", ()):
+            if len(path) > depth and path[depth] in keys and tuple(path[:depth]) == found.path:
+                self.forms.append((self.path + path[depth:], kind))
+        names = (*shape[4:], *keys) if shape[4:] else ()
+        return data | {key: found.data[key] for key in keys}, self.shape("record", shape[1], shapes, shape[3], *names)

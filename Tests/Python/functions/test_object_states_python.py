@@ -1,0 +1,107 @@
+"""The state of an object under changed classes."""
+
+import copy
+import dataclasses
+import json
+from dataclasses import field, make_dataclass
+from datetime import date
+from decimal import Decimal
+from typing import Any
+
+import pydantic
+import pytest
+import raftoral
+from raftoral._wire.states import StateType
+
+
+def model(name, /, **fields):
+    return pydantic.create_model(name, **fields)
+
+
+def dataclass(name, /, **fields):
+    return make_dataclass(name, [(key, hint, field(default_factory=lambda one=one: one)) for key, (hint, one) in fields.items()])
+
+
+def call(cls, payload, change=lambda state: None):
+    value, unknown = (state := StateType("Cart", cls, False)).read(payload)
+    return state.write(change(value) or value, unknown)
+
+
+def stored(value):
+    return StateType("Cart", type(value), False).write(value)
+
+
+@pytest.mark.parametrize("make", [model, dataclass])
+def test_unknown_fields_follow_their_instances_with_their_types(make):
+    def release(**added):
+        item = make("Item", name=(str, ""), **added)
+        return item, make("Cart", items=(list[item], []), last=(item | None, None), by_day=(dict[date, item], {}), **added)
+
+    def change(cart):
+        cart.items, cart.last = [cart.last, cart.items[1]], None
+
+    (old_item, old_cart), (item, cart), day = release(), release(extra=(Any, None)), date(2030, 1, 2)
+    first, second, last = item(name="a", extra=1), item(name="b", extra={day: (Decimal("1.50"), b"\xff")}), item(name="c", extra={3})
+    payload = stored(cart(items=[first, second], last=last, by_day={day: item(extra=day)}, extra=float("inf")))
+    changed = call(old_cart, payload, change)
+    assert call(old_cart, changed) == changed
+    assert StateType("Cart", cart, False).read(changed)[0] == cart(
+        items=[last, second], last=None, by_day={day: item(extra=day)}, extra=float("inf")
+    )
+    for replace in copy.deepcopy, lambda _: old_cart(), lambda one: one.by_day.update({day: old_item()}):
+        with pytest.raises(raftoral.UsageError, match="extra is stored but unknown"):
+            call(old_cart, payload, replace)
+
+
+@pytest.mark.parametrize("make", [model, dataclass])
+@pytest.mark.parametrize(("name", "value"), [("count", 2.5), ("count", None), ("stock", -1)])
+def test_the_call_that_breaks_a_field_does_not_store_it(make, name, value):
+    cart = make("Cart", count=(int, 0), stock=(pydantic.NonNegativeInt, 0))
+    with pytest.raises(raftoral.UsageError, match=f"cannot be stored.*{name}"):
+        call(cart, stored(cart()), lambda one: setattr(one, name, value))
+
+
+def test_a_field_is_renamed_or_removed_only_on_request():
+    class Migrating(pydantic.BaseModel):
+        euros: int = 0
+
+        @pydantic.model_validator(mode="before")
+        @classmethod
+        def convert(cls, data):
+            return {"euros": data["cents"] // 100} if "cents" in data else data
+
+    @dataclasses.dataclass
+    class Retiring:
+        __retired_fields__ = ("cents",)
+        amount: int = 0
+
+    payload = stored(model("Cart", cents=(int, 0))(cents=500))
+    for name in "Cart", "Basket":
+        with pytest.raises(raftoral.UsageError, match="validation_alias='cents'"):
+            call(model(name, amount=(int, 0)), payload)
+    aliased = model("Cart", amount=(int, pydantic.Field(0, validation_alias="cents")))
+    assert [json.loads(call(cls, payload).data) for cls in (aliased, Migrating, Retiring)] == [{"amount": 500}, {"euros": 5}, {"amount": 0}]
+
+
+def test_wrong_declarations_are_refused():
+    async def body(ctx):
+        pass
+
+    app = raftoral.App("shop")
+    carts = app.object("Cart", dict[str, int])
+    bound = carts.method(body).of("ada")
+    for words, mistake in {
+        "already has": lambda: app.object("Cart", dict),
+        "another name": lambda: app.function(name="Cart")(body),
+        "without '/'": lambda: app.object("a/b", dict),
+        "1 to 128 bytes": lambda: app.object("x" * 129, dict),
+        "all have defaults": lambda: app.object("Other", make_dataclass("Other", ["cents"])),
+        "two methods": lambda: carts.method(body),
+        "remote_method": lambda: app.remote_object("Cart", queue="other").method(body),
+        "timeout of a call is None": lambda: bound.options(timeout=None),
+        "option reuse": lambda: bound.options(reuse=True),
+        "the id of a call": lambda: bound.options(id="x" * 1_000),
+        "ctx.clear": lambda: carts._state.write(None),
+    }.items():
+        with pytest.raises(raftoral.UsageError, match=words):
+            mistake()

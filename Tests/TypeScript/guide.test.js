@@ -35,6 +35,19 @@ async function served(t, apps, options) {
 
 example("purchase.test");
 
+// It skips days, so it precedes the test that leaves a daily schedule without a worker, which would hold the clock.
+test("accounts keep their balances", async (t) => {
+  const { app, shop, accounts, deposit, reward, transfer, close } = example("objects");
+  const environment = await served(t, [app, shop]);
+  for (const id of ["pay-7", "pay-7"]) equal([...(await deposit(id))], [["ada", 500]]);
+  equal(await result(reward, "ada"), 505);
+  await rejects(result(transfer, "ada", "bob", -5), /bob is overdrawn/);
+  await close.of("ada").call();
+  equal(await result(transfer, "ada", "bob", 505), 505);
+  await environment.skip("48h");
+  equal((await accounts.keys().next()).value, "bob");
+});
+
 test("a charge whose response is lost acts once", async (t) => {
   const { app, payOnce, payInvoices } = example("steps");
   const loseFirstResponse = async (attempt, next) => {

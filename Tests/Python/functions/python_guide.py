@@ -15,7 +15,7 @@ from unittest import mock
 
 import pytest
 import raftoral
-from guide import changes, messages, parallel, production, runs, sagas, steps, streams
+from guide import changes, messages, objects, parallel, production, runs, sagas, steps, streams
 from guide.services import bank, journal, model, warehouse
 from raftoral.testing import serve, serve_blocking
 
@@ -46,6 +46,20 @@ async def until(condition: Callable[[], object]) -> None:
 
 async def result(function: raftoral.Function[..., Any], *arguments: object) -> Any:
     return await (await function.start(*arguments)).result()
+
+
+@in_event_loop
+async def test_accounts_keep_their_balances() -> None:
+    """It skips days, so it precedes the test that leaves a daily schedule without a worker, which would hold the clock."""
+    async with serve(objects.app, objects.shop) as environment:
+        assert [await objects.deposit("pay-7") for _ in range(2)] == [{"ada": 500}] * 2
+        assert await result(objects.reward, "ada") == 505
+        with pytest.raises(raftoral.RunFailed, match="bob is overdrawn"):
+            await result(objects.transfer, "ada", "bob", -5)
+        await objects.close.of("ada").call()
+        assert await result(objects.transfer, "ada", "bob", 505) == 505
+        await environment.skip(2 * 86_400)
+        assert [key async for key in objects.accounts.keys(prefix="")] == ["bob"]
 
 
 @in_event_loop

@@ -11,10 +11,13 @@ import RaftoralProtobuf
 /// - `bufferedEvents`: the events that came while a worker had a workflow task.
 /// - `historyProtobuf`: the history in base64, if it has fields that this release cannot name. An import prefers it.
 /// - `held`, `heldSince`: true if `--move` holds the run, and a time that names this move.
+/// - `objectInfo`: only for the state or a call of an object: a `TransferredObject` of transfer.proto.
+/// - `objectState`: `{"payloads": […]}`. The line of a state has the id of its object, and neither a description nor a history.
 ///
 /// The first line is `{"export": {"format": 1, …}}`. The last one is `{"exportEnd": {"runs": …, "settings": …}}`, with
 /// the namespace, its search attributes, deployments, queue settings and schedules. `import` checks that no line is
 /// missing before it changes anything. The file's name ends in `.part` until everything is durable.
+/// Either line says format 2 if the export has objects, so that earlier releases refuse it.
 package struct RunLine: Sendable {
     package var workflowID = ""
     package var runID = ""
@@ -24,6 +27,10 @@ package struct RunLine: Sendable {
     package var description: [UInt8] = []
     /// An encoded `History` of the events that came during a workflow task.
     package var bufferedEvents: [UInt8] = []
+    /// An encoded `TransferredObject`.
+    package var object: [UInt8] = []
+    /// Encoded `Payloads`.
+    package var state: [UInt8] = []
     /// The source holds the run for a move.
     package var isHeld = false
     /// When that hold began, which tells it from that of another move. 0: not known.
@@ -38,11 +45,13 @@ package struct RunLine: Sendable {
     /// A history or a description that is read from JSON, as protobuf.
     private static let messageByteCountMax = 128 << 20
 
-    private static let historyType = type("history.v1.History")
-    private static let descriptionType = type("workflowservice.v1.DescribeWorkflowExecutionResponse")
+    private static let historyType = type("temporal.api.history.v1.History")
+    private static let descriptionType = type("temporal.api.workflowservice.v1.DescribeWorkflowExecutionResponse")
+    private static let objectType = type("raftoral.TransferredObject")
+    private static let stateType = type("temporal.api.common.v1.Payloads")
 
     private static func type(_ name: String) -> MessageType {
-        guard let type = try? Schema.embedded.temporal(name) else { invariantBroken("served messages are described") }
+        guard let type = Schema.embedded.messages[name] else { invariantBroken("served messages are described") }
         return type
     }
 
@@ -72,6 +81,8 @@ package struct RunLine: Sendable {
                 out.writer.string("\(heldMilliseconds)")
             }
             let messages = [
+                ("objectInfo", object, Self.objectType),
+                ("objectState", state, Self.stateType),
                 ("description", description, Self.descriptionType),
                 ("bufferedEvents", bufferedEvents, Self.historyType),
                 ("history", historyFile.isEmpty ? history : [], Self.historyType),
@@ -148,6 +159,8 @@ package struct RunLine: Sendable {
         case "historyFile": historyFile = try input.reader.text()
         case "held": isHeld = try input.reader.boolean()
         case "heldSince": heldMilliseconds = Int64(try input.reader.text()) ?? -1
+        case "objectInfo": object = try input.take(Self.objectType)
+        case "objectState": state = try input.take(Self.stateType)
         case "description": description = try input.take(Self.descriptionType)
         case "bufferedEvents": bufferedEvents = try input.take(Self.historyType)
         case "historyProtobuf":

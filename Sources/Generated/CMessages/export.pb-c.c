@@ -966,7 +966,7 @@ const ProtobufCMessageDescriptor raftoral__export_position__descriptor =
   (ProtobufCMessageInit) raftoral__export_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__hold_run_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__hold_run_request__field_descriptors[7] =
 {
   {
     "namespace",
@@ -1040,10 +1040,23 @@ static const ProtobufCFieldDescriptor raftoral__hold_run_request__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_state",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__HoldRunRequest, is_state),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__hold_run_request__field_indices_by_name[] = {
   5,   /* field[5] = before_revision */
   4,   /* field[4] = is_forced */
+  6,   /* field[6] = is_state */
   0,   /* field[0] = namespace */
   1,   /* field[1] = query */
   3,   /* field[3] = run_id */
@@ -1052,7 +1065,7 @@ static const unsigned raftoral__hold_run_request__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__hold_run_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__hold_run_request__descriptor =
 {
@@ -1062,7 +1075,7 @@ const ProtobufCMessageDescriptor raftoral__hold_run_request__descriptor =
   "Raftoral__HoldRunRequest",
   "raftoral",
   sizeof(Raftoral__HoldRunRequest),
-  6,
+  7,
   raftoral__hold_run_request__field_descriptors,
   raftoral__hold_run_request__field_indices_by_name,
   1,  raftoral__hold_run_request__number_ranges,

@@ -263,14 +263,17 @@ public struct HoldRunRequest: WireMessage {
     public var isForced: Bool
     /// Not 0: it fails likewise once the gate has this revision. An undo raises that.
     public var beforeRevision: Int64
+    /// Of an object.
+    public var isState: Bool
 
-    public init(namespace: String = "", query: String = "", workflowID: String = "", runID: String = "", isForced: Bool = false, beforeRevision: Int64 = 0) {
+    public init(namespace: String = "", query: String = "", workflowID: String = "", runID: String = "", isForced: Bool = false, beforeRevision: Int64 = 0, isState: Bool = false) {
         self.namespace = namespace
         self.query = query
         self.workflowID = workflowID
         self.runID = runID
         self.isForced = isForced
         self.beforeRevision = beforeRevision
+        self.isState = isState
     }
 }
 
@@ -294,11 +297,13 @@ extension HoldRunRequest: ProtobufMessage {
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.HoldRunRequest.workflow_id"),
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.HoldRunRequest.run_id"),
             isForced: raw.pointee.is_forced != 0,
-            beforeRevision: raw.pointee.before_revision)
+            beforeRevision: raw.pointee.before_revision,
+            isState: raw.pointee.is_state != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isState { writer.varint(7, self.isState ? 1 : 0) }
         if self.beforeRevision != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.beforeRevision)) }
         if self.isForced { writer.varint(5, self.isForced ? 1 : 0) }
         if !self.runID.isEmpty { writer.text(4, self.runID) }

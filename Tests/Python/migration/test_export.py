@@ -281,7 +281,7 @@ def test_damaged_files_are_refused_with_their_cause(old, new, tmp_path):
         (first + a + b, "lacks its last line"),
         (first + a + b[:100], "line 3: the object does not end"),
         (first + a + last, "1 of 2 runs"),
-        (first.replace(b'"format":1', b'"format":2') + a + b + last, "format 2"),
+        (first.replace(b'"format":1', b'"format":3') + a + b + last, "format 3"),
         (2 * (first + a + b + last), "line 5: a second export"),
         (b"", "is empty"),
         (b"\x1f\x8b\x08", "compressed"),

@@ -20,11 +20,12 @@ extension ExecutionCommand {
     ///   - byteCountMax: of the run's content in one command.
     package static func importing(
         _ state: ExecutionState, history: [UInt8], description: [UInt8], stage: RunStage, epoch: Epoch, pieceID: String,
-        byteCountMax: Int
+        byteCountMax: Int, stateVersion: String = ""
     ) -> [ExecutionCommand] {
         let isSaved = stage == .saved && state.status == .running
         let content = ImportContent(
-            state: state.encoded(), history: history, sourceDescription: isSaved ? description : []
+            state: state.encoded(), history: history, sourceDescription: isSaved ? description : [],
+            stateVersion: stateVersion
         ).encoded()
         var (commands, offset): ([ExecutionCommand], Int) = ([], 0)
         while case let end = offset + max(1, byteCountMax), end < content.count {
@@ -46,18 +47,28 @@ extension ExecutionCommand.ImportRun: TransferCommand {
         in namespace: Namespace, of engine: ExecutionMachine, at milliseconds: Int64, _ needs: inout Needs
     ) {
         engine.need(.newest(namespace.number, UTF8Key(execution.workflowID)), at: milliseconds, &needs)
+        guard execution.workflowID.utf8.starts(with: ObjectID.prefix.utf8) else { return }
+        let objectID = ObjectID.text(ofCall: execution.workflowID) ?? execution.workflowID
+        engine.need(.state(of: objectID, in: namespace.number), at: milliseconds, &needs)
     }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let beginning = try engine.resetPieces.take(pieceID, byteCount: pieceByteCount)
         let journal = try engine.imports.current(epoch)
+        try engine.scope.requireDecision(on: execution.workflowID, change.rules)
         guard let whole = try? ImportContent(stored: beginning + content),
             let state = try? ExecutionState(stored: whole.state), let history = EventLog(whole.history),
             history.count > 0, !state.runID.isEmpty, state.runID.isExactly(execution.runID),
-            state.request.workflowID.isExactly(execution.workflowID), state.kind == .workflow, state.function == nil,
+            state.request.workflowID.isExactly(execution.workflowID), state.function == nil,
+            state.kind == .workflow || state.kind == .object && (stage == .fenced || stage == .copied),
             state.status != .running || [.saved, .fenced, .copied].contains(stage)
         else { throw .invalid("run \(execution.runID) has a malformed state, or no stage that an import can give") }
-        var arrival = ArrivingRun(engine: engine, journal: journal, state: state, history: history)
+        guard state.kind == .workflow else {
+            let key = ArrivingKey(engine: engine, objectID: execution.workflowID)
+            return .imported(try key.take(state, history, stage, journal, &change))
+        }
+        var arrival = ArrivingRun(
+            engine: engine, journal: journal, state: state, history: history, stateVersion: whole.stateVersion)
         arrival.prepare(stage, whole.sourceDescription, change)
         return .imported(try arrival.apply(&change))
     }
@@ -69,6 +80,7 @@ private struct ArrivingRun {
     let journal: ImportJournal
     var state: ExecutionState
     let history: EventLog
+    let stateVersion: String
 
     private var isRunning: Bool { state.status == .running }
     private var name: String { "run \(state.runID) of workflow '\(state.request.workflowID)'" }
@@ -80,6 +92,7 @@ private struct ArrivingRun {
         if !change.rules.knowsSDKFormats { state.forgetSDKFormat() }
         state.limitsBox = engine.scope.runLimits.map { .limits($0) }
         if isRunning {
+            state.joinLine(ifDueAt: change.now)
             state.transfer = RunTransfer(
                 stage: stage, holder: journal.id, heldMilliseconds: change.now, sourceDescription: description,
                 isImported: true, isFinal: stage == .fenced)
@@ -109,14 +122,31 @@ private struct ArrivingRun {
             throw .invalid("\(name) has a longer history than the namespace allows: raise its limits")
         }
         if let known {
+            try requireKey()
             replace(known, &change)
-        } else if isRunning || state.closedMilliseconds >= engine.scope.expiry(at: change.now) {
+        } else if isRunning || state.isRetainedCall || state.closedMilliseconds >= engine.scope.expiry(at: change.now) {
+            try requireKey()
             try insert(&change)
         } else {
             return .expired
         }
         count(at: change.now)
         return isRunning ? .held : .ended
+    }
+
+    /// The id of a call acts once, so only its own resets share it.
+    private func requireKey() throws(ExecutionRejection) {
+        if let objectID = state.calledObjectID {
+            try ArrivingKey(engine: engine, objectID: objectID).admit(
+                call: state, lastMilliseconds: history.lastMilliseconds, stateVersion: stateVersion)
+        }
+        let isCall = state.calledObjectID != nil
+        guard let other = engine.lookUp(workflowID: state.request.workflowID), isCall || other.call.isOne else {
+            return
+        }
+        guard isCall == other.call.isOne, other.state.firstRunID == state.firstRunID else {
+            throw .exists("\(name) cannot come, because run \(other.state.runID) has used its id here: delete that one")
+        }
     }
 
     /// Nil: this read replaces the one that the cluster has.

@@ -53,8 +53,9 @@ extension ExecutionCommand.SetGate: EngineCommand, RunlessCommand {
 
     func apply(in engine: ExecutionMachine, _: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard engine.scope.isHome else { throw .moved }
-        guard let gate, gate.revision < 1 << 53 else { throw .invalid("the gate needs the next revision") }
+        guard var gate = gate, gate.revision < 1 << 53 else { throw .invalid("the gate needs the next revision") }
         var journal = engine.imports.journal ?? ImportJournal()
+        if !setsClasses { gate.closedClasses = journal.gate?.closedClasses ?? [] }
         guard gate.revision > journal.gateRevision || gate == journal.gate else {
             throw .precondition(
                 "another command has closed or opened namespace '\(engine.scope.name)': repeat this one")

@@ -24,7 +24,7 @@ extension Execution {
     }
 
     fileprivate func refusal(_ text: String) -> ExecutionRejection {
-        .precondition("workflow '\(request.workflowID)' \(text)")
+        .precondition("\(kind.noun) '\(request.workflowID)' \(text)")
     }
 }
 
@@ -58,7 +58,8 @@ extension ExecutionCommand.HoldRun: TransferCommand {
     func receivers(from run: Execution) -> [RunName] { [.index(run.localParent)] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        let run = try engine.running(execution)
+        let run = try engine.imports.holdable(execution)
+        guard run.isRunning || run.kind == .object else { throw .notFound("workflow execution already completed") }
         if change.rules.namesMoves, beforeRevision > 0, engine.imports.journal?.gateRevision ?? 0 >= beforeRevision {
             throw .notReady("a move of namespace '\(engine.scope.name)' has ended since this call was made: try again")
         }
@@ -88,7 +89,13 @@ extension ExecutionCommand.ReleaseRun: TransferCommand {
     }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        let run = try engine.find(execution)
+        // A call that was released first may have cleared the state.
+        if change.rules.hasObjects, ObjectID(execution.workflowID) != nil,
+            (try? engine.imports.holdable(execution)) == nil
+        {
+            return .done
+        }
+        let run = try engine.imports.holdable(execution)
         guard let hold = run.hold.current else {
             reached("a release meets a run that is not held")
             return .done
@@ -98,9 +105,10 @@ extension ExecutionCommand.ReleaseRun: TransferCommand {
         guard importID.isEmpty ? hold.stage != .saved && hold.stage != .undone : hold.stage == .fenced else {
             throw run.refusal("may still run on its source: import it again, or delete it here")
         }
+        try engine.imports.releaseState(withCallOf: hold, &change)
         engine.imports.didEnd(hold, isReleased: true)
         engine.update(run, &change) { run, change in
-            if hold.stage != .exported { settle(run, in: engine, at: change.now) }
+            if hold.stage != .exported, run.isRunning { settle(run, in: engine, at: change.now) }
             if hold.stage == .copied, change.rules.doubtsAttempts { run.activities.doubt(before: change.index) }
             run.hold.release(&change)
         }
@@ -129,12 +137,16 @@ extension ExecutionCommand.DiscardRun: TransferCommand {
     var traits: CommandTraits { [.passesHolds, .freesSpace] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        guard let run = try? engine.find(execution), !run.state.isDeleted else { return .done }
+        guard let run = try? engine.imports.holdable(execution), !run.state.isDeleted else { return .done }
         guard let hold = run.hold.current else { throw run.refusal("is not held") }
         if change.rules.namesMoves { try run.requireHold(since: heldMilliseconds) }
         try engine.imports.requireAuthority(of: importID, over: run, in: .discarding)
         guard importID.isEmpty || hold.stage != .failed else {
             throw run.refusal("may have no other copy, so only an operator can delete it")
+        }
+        guard run.kind != .object else {
+            engine.objects.remove(ObjectState(run), &change)
+            return .done
         }
         engine.imports.didEnd(hold)
         return engine.update(run, &change) { run, change in

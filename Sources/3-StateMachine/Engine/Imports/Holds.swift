@@ -35,6 +35,12 @@ package struct HoldPart: RunPart {
         run.isHeld = true
     }
 
+    /// Leaves the run to an operator.
+    func begin(after problem: String) {
+        run.state.transfer = RunTransfer(stage: .failed, holder: "recovery", problem: problem)
+        run.isHeld = true
+    }
+
     func release(_ change: inout Change) {
         clear()
         if run.workflowTask.phase == .queued { change.effects.append(.workflowTaskQueued(run.id.index)) }
@@ -58,7 +64,7 @@ package struct HoldPart: RunPart {
     }
 
     package var refusal: String {
-        "workflow '\(run.request.workflowID)' is held "
+        "\(run.kind.noun) '\(run.request.workflowID)' is held "
             + (current?.stage == .exported
                 ? "for a move to another cluster: call that cluster" : "by an import: try again after its release")
     }
@@ -72,7 +78,7 @@ package struct HoldPart: RunPart {
     var invariants: KeyValuePairs<String, Bool> {
         [
             "the cached hold is that of the state": run.isHeld == (run.state.hold != nil),
-            "a held run is open, and no worker has its task": !run.isHeld
+            "a held workflow is open, and no worker has its task": !run.isHeld || run.kind == .object
                 || run.isRunning && !run.workflowTask.isStarted,
         ]
     }
@@ -97,7 +103,7 @@ extension Deliveries {
     /// Whether the receiver of the message is held, or may yet be imported.
     func waitsForRelease(_ message: OutgoingMessage, of sender: Execution) -> Bool {
         guard engine.rules.readsStore, let content = message.content else { return false }
-        let receivers = sender.outbox.names(for: content).compactMap(engine.lookUp)
+        let receivers = sender.outbox.names(for: content).compactMap(engine.lookUp).filter { $0.kind != .object }
         switch content {
         case .expiryQuestion: return false
         case .adoption: return receivers.contains { $0.hold.isProvisional }

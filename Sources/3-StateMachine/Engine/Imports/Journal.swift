@@ -114,6 +114,9 @@ struct Imports {
         var byteCount = new.source.utf8.count + new.query.utf8.count
         for note in new.notes { byteCount += 32 + note.key.utf8.count + note.value.count }
         for type in new.gate?.openTypes ?? [] { byteCount += 32 + type.utf8.count }
+        for closed in new.gate?.closedClasses ?? [] {
+            byteCount += 32 + closed.name.utf8.count + closed.holder.utf8.count
+        }
         guard byteCount <= ImportJournal.textByteCountMax else {
             throw .invalid(
                 "the journal of the import would have \(byteCount) bytes, and may have "

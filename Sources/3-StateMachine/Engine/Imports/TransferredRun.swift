@@ -1,9 +1,13 @@
 import RaftoralMessages
+import RaftoralProtobuf
 
 extension TransferredRun {
     /// About the size of its encoding.
     package var byteCount: Int {
         workflowID.utf8.count + runID.utf8.count + sourceNamespace.utf8.count + history.count + description.count
-            + bufferedEvents.count
+            + bufferedEvents.count + objectState.count + (object?.encoded().count ?? 0)
     }
+
+    /// It is the state of an object, and has no history.
+    package var isState: Bool { object?.role == .state }
 }

@@ -69,7 +69,7 @@ package struct Deliveries {
     }
 
     func mustWait(_ child: Temporal.StartChildWorkflowExecutionCommandAttributes) -> Bool {
-        engine.scope.awaitsLimits || engine.objects.delays(child)
+        engine.scope.awaitsLimits || engine.objects.delays(child) || engine.availability.lacksKey(for: child)
     }
 
     /// A signal waits for the end of a protected task, and for the rest of the repair that has reset its sender.

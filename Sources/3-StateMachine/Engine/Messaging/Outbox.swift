@@ -130,7 +130,7 @@ package struct OutboxPart: RunPart {
             return execution.runID.isEmpty ? [newest] : [newest, .runID(UTF8Key(execution.runID))]
         }
         return switch message {
-        case .startChild(let child): names(.init(workflowID: child.workflowID))
+        case .startChild(let child): names(.init(workflowID: child.workflowID)) + state(forCall: child.workflowID)
         case .signal(let signal): names(signal.execution)
         case .cancel(let cancel): names(cancel.execution)
         case .childEnd(let end): [.index(end.run)]
@@ -147,20 +147,22 @@ package struct OutboxPart: RunPart {
         }
     }
 
+    /// With the state, a call gets a free key at once, or waits for the release of a held one.
+    private func state(forCall id: String) -> [RunName] {
+        guard let objectID = ObjectID.text(ofCall: id) else { return [] }
+        return [.state(of: objectID, in: run.state.namespace)]
+    }
+
     /// The receivers of the first messages, as far as one entry can deliver them: it starts one child at most.
     func receivers(of messages: some Sequence<OutgoingMessage.Content>) -> [RunName] {
         var (found, hasChild): ([RunName], Bool) = ([], false)
-        var calledObject: String?
         for message in messages.prefix(Deliveries.deliveryCountMax) where foreignHash(of: message) == nil {
-            if case .startChild(let child) = message {
+            if case .startChild = message {
                 if hasChild { break }
                 hasChild = true
-                calledObject = ObjectID.text(ofCall: child.workflowID)
             }
             found += names(for: message)
         }
-        // With the state, a call gets a free key at once.
-        if let calledObject { found.append(.state(of: calledObject, in: run.state.namespace)) }
         return found
     }
 

@@ -20,6 +20,7 @@ extension ObjectKeys {
             if let last, last.call.isOne { throw last.alreadyStarted }
             return nil
         }
+        try engine.availability.require(key: objectID, change)
         if let option = start.optionThatCallsRefuse {
             throw .invalid("a call of object '\(objectID)' cannot have \(option): start it without")
         }

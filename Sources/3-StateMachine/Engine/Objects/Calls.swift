@@ -131,6 +131,9 @@ package struct CallPart: RunPart {
             next.state.objectCall = nil
             return
         }
+        if let reason = next.namespace.obstacle(toCalling: call.objectID, state: change.objectState) {
+            throw .unavailable(reason)
+        }
         let name = "call '\(run.request.workflowID)' cannot be reset"
         guard let newest = next.newest, newest === next.last, newest.state.status != .completed else {
             throw .precondition("\(name), because it has completed or expired: make a new call that corrects the state")

@@ -3,7 +3,7 @@ import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// The state of one object. It is stored as an ended run of the kind `object`, so that splits, backups and restores carry it. That kind
-/// has its own ids and never expires, and no command or list of workflows finds it.
+/// has its own ids and never expires, and no command or list of workflows finds it. Moves and imports hold it like a running run.
 ///
 /// The run has one event, `WorkflowExecutionStarted`, which each write replaces. Its input is the value, and its
 /// `continued_execution_run_id` the version.
@@ -14,6 +14,18 @@ package struct ObjectState {
     package let run: Execution
 
     package init(_ run: Execution) { self.run = run }
+
+    /// It has no value yet.
+    init(of objectID: String, className: String, runID: String, _ id: RunID, at milliseconds: Int64) {
+        var state = ExecutionState(
+            runID: runID, request: .init(workflowID: objectID, workflowType: .init(name: className)),
+            status: .completed, startedMilliseconds: milliseconds, closedMilliseconds: milliseconds,
+            closedIndex: id.index)
+        state.standalone = .object(StoredObject())
+        run = Execution(id: id, state: state)
+        // The totals count workflows, and a state is none.
+        run.isCountedAsClosed = true
+    }
 
     private var stored: StoredObject { if case .object(let stored)? = run.state.standalone { stored } else { .init() } }
     /// The run id of the call that has stored the value.
@@ -36,13 +48,13 @@ package struct ObjectState {
         return value.isEmpty || isOnePayload ? nil : "is not one payload: correct the worker's marker"
     }
 
-    fileprivate func replace(by value: [UInt8], version: String, _ change: borrowing Change) {
+    func replace(by value: [UInt8], version: String, at milliseconds: Int64, index: LogIndex) {
         run.replaceHistory(by: EventLog())
         let start = Temporal.WorkflowExecutionStartedEventAttributes(
             workflowType: run.request.workflowType, input: value, continuedExecutionRunID: version)
-        _ = run.add(.workflowExecutionStartedEventAttributes(start), at: change.now, index: change.index)
+        _ = run.add(.workflowExecutionStartedEventAttributes(start), at: milliseconds, index: index)
         run.state.standalone = .object(
-            StoredObject(version: version, changedMilliseconds: change.now, byteCount: Int64(value.count)))
+            StoredObject(version: version, changedMilliseconds: milliseconds, byteCount: Int64(value.count)))
     }
 }
 
@@ -53,32 +65,34 @@ extension RunName {
 }
 
 extension ObjectKeys {
-    func state(of objectID: String) -> ObjectState? { engine.lookUp(.object, id: objectID).map(ObjectState.init) }
+    func state(of objectID: String) -> ObjectState? { engine.lookUp(.object, id: objectID).map { ObjectState($0) } }
 
     /// - Parameter value: empty clears the state.
     func store(_ value: [UInt8], of objectID: String, by call: Execution, _ change: inout Change) {
         let known = state(of: objectID)?.run
         if value.isEmpty {
-            if let known { engine.update(known, &change) { $0.delete(&$1) } }
+            if let known { remove(ObjectState(known), &change) }
             return
         }
-        engine.update(known ?? insertState(of: objectID, type: call.request.workflowType, change), &change) {
-            ObjectState($0).replace(by: value, version: call.state.runID, $1)
+        let run = known ?? insertState(of: objectID, className: call.request.workflowType.name, change)
+        engine.update(run, &change) {
+            ObjectState($0).replace(by: value, version: call.state.runID, at: $1.now, index: $1.index)
         }
     }
 
-    private func insertState(of objectID: String, type: Temporal.WorkflowType?, _ change: borrowing Change) -> Execution
-    {
-        invariant(engine.cache[change.index] == nil, "the entry that completes a call has begun no run yet")
-        var state = ExecutionState(
-            runID: change.makeRunID(objectID, seed: change.entropy),
-            request: .init(workflowID: objectID, workflowType: type),
-            status: .completed, startedMilliseconds: change.now, closedMilliseconds: change.now,
-            closedIndex: change.index)
-        state.standalone = .object(StoredObject())
-        let run = Execution(id: RunID(group: engine.group, index: change.index), state: state)
-        // The totals count workflows, and a state is none.
-        run.isCountedAsClosed = true
+    func remove(_ state: ObjectState, _ change: inout Change) {
+        if let hold = state.run.hold.current { engine.imports.didEnd(hold) }
+        engine.update(state.run, &change) { run, change in
+            run.hold.release(&change)
+            _ = run.delete(&change)
+        }
+    }
+
+    private func insertState(of objectID: String, className: String, _ change: borrowing Change) -> Execution {
+        let id = RunID(group: engine.group, index: change.index)
+        invariant(engine.cache[id.index] == nil, "the entry that completes a call has begun no run yet")
+        let runID = change.makeRunID(objectID, seed: change.entropy)
+        let run = ObjectState(of: objectID, className: className, runID: runID, id, at: change.now).run
         engine.insert(run)
         return run
     }
@@ -90,6 +104,9 @@ extension ExecutionCommand.DeleteObject: EngineCommand {
     var traits: CommandTraits { [.isStoredAtOnce, .freesSpace] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        if let reason = engine.scope.obstacle(toReading: objectID, state: engine.objects.state(of: objectID)) {
+            throw .unavailable(reason)
+        }
         guard engine.scope.keyLines[objectID].isEmpty else {
             throw .precondition("object '\(objectID)' has open calls: wait for them, or terminate them")
         }

@@ -352,7 +352,7 @@ extension Temporal.StartWorkflowExecutionRequest {
 
 extension ExecutionState {
     /// An ended run stays in the store as long as this holds, also when it has expired or was deleted.
-    package var hasWorkAfterEnd: Bool { owesWork || isRetainedCall }
+    package var hasWorkAfterEnd: Bool { owesWork || isRetainedCall || kind == .object && hold != nil }
     /// Other runs, callers or limits still wait for something of the run.
     var owesWork: Bool { hasUndeliveredMessages || hasOpenCalls || keepsSlots }
 }

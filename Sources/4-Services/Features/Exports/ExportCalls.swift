@@ -41,6 +41,16 @@ package struct ExportCalls: FeatureCalls {
     /// A parent is held before its children. Otherwise it could end, and its parent close policy would not reach them.
     private func holdRun(_ call: any ServiceCall, _ request: HoldRunRequest) {
         let (namespace, holder) = (request.namespaceName, Self.holder(request.query))
+        guard !request.isState else {
+            guard
+                call.accept(
+                    unless: ObjectID(request.workflowID) == nil ? "workflow_id is not the id of an object" : nil)
+            else { return }
+            let command = ExecutionCommand.holdRun(
+                execution: .init(workflowID: request.workflowID, runID: request.runID), holder: holder,
+                beforeRevision: request.beforeRevision)
+            return hold(command, in: namespace, for: call)
+        }
         workflows.read(.init(workflowID: request.workflowID, runID: request.runID), in: namespace, for: call) { run in
             let check = HoldCheck(of: run, for: holder)
             let command = ExecutionCommand.holdRun(

@@ -11,13 +11,14 @@ import RaftoralWorkflows
 /// Reads one page of an export, within one read transaction. A history only grows, so its rest can follow on later pages.
 final class ExportPage {
     /// The runs that one page of an export scans, including those of other namespaces.
-    private static let scannedCountMax: Int64 = 20_000
+    static let scannedCountMax: Int64 = 20_000
     /// The families about which one page of a move asks the other shards.
     static let surveyedFamilyCountMax = 500
     /// The description and the buffered events of an exported run, with the heartbeat details of its activities.
     private static let descriptionByteCountMax = 3 << 20
     /// With one description more, a page still fits into the 4 MiB that clients accept.
-    private static let pageByteCount = 768 << 10
+    static let pageByteCount = 768 << 10
+    static let damagedState = "its state is damaged: run 'raftoral cluster verify'"
 
     private let search: RunSearch
     private let reader: RunReader
@@ -27,6 +28,9 @@ final class ExportPage {
     private var page = ExportRunsResponse()
     private var room = ExportPage.pageByteCount
     private let families: Families
+    private let keys: ExportedKeys
+    private let listsClasses: Bool
+    private let isAmongStates: Bool
     /// By the workflow id of the root.
     private var standings: [UTF8Key: FamilyStanding]
     private let isSurveyed: Bool
@@ -40,11 +44,26 @@ final class ExportPage {
         (scope, holder) = (request.scope, ExportCalls.holder(request.query))
         (standings, isSurveyed) = (survey ?? [:], survey != nil)
         reader = RunReader(search.database, group: search.scope.group)
+        keys = ExportedKeys(request, search)
+        listsClasses = request.listsClasses
+        isAmongStates = position.last == 0
         families = try Families(of: request.query, search, condition)
         if position.last == 0 { self.position.last = try search.database.number("SELECT max(run) FROM run_states") }
     }
 
     func read() throws(StorageError) -> ExportRunsResponse {
+        if listsClasses {
+            page.classes = try keys.classes()
+        } else if isAmongStates, let states = try keys.states(after: position.afterState) {
+            page = states
+        } else {
+            try readRuns()
+        }
+        page.hasObjects = search.scope.owned.hasObjects
+        return page
+    }
+
+    private func readRuns() throws(StorageError) {
         if position.nextEventID > 0 {
             // The caller may have made the token, so the run need not be of this namespace.
             let count = try search.database.number(
@@ -61,18 +80,19 @@ final class ExportPage {
         if position.nextEventID <= 0, room > 0 { try addRuns() }
         page.isCut = position.nextEventID > 0
         if page.isCut || position.after < position.last { page.nextPageToken = position.encoded() }
-        return page
     }
 
     // MARK: - Selecting
 
+    /// A call of an object may outlast the retention of its namespace.
     private func nextRows() throws(StorageError) -> StateStatement {
         let running: SQL =
             "INDEXED BY states_by_end WHERE namespace = \(search.namespace) AND closed_ms = \(RunTables.openMilliseconds) AND"
         let source: SQL = scope == .held || scope == .unheld ? running : "NOT INDEXED WHERE"
         return try search.database.prepare(
             sql: """
-                SELECT run, namespace = \(search.namespace) AND closed_ms >= \(search.scope.expiryMilliseconds),
+                SELECT run, namespace = \(search.namespace) AND (closed_ms >= \(search.scope.expiryMilliseconds)
+                OR due_ms IS NOT NULL AND instr(workflow_id, \(StateValue.text(ObjectID.prefix))) = 1),
                 coalesce(root_id, workflow_id), workflow_id, run_id FROM run_states \(source)
                 run > \(position.after) AND run <= \(position.last) ORDER BY run
                 """)
@@ -104,8 +124,8 @@ final class ExportPage {
             }
             if isSurveyed, isPresent(rows), standings[UTF8Key(rows.text(2))] == nil { return }
             position.after = rows.integer(0)
-            guard isPresent(rows), try selects(position.after, root: rows.text(2)) else { continue }
-            var problem: String? = "its state is damaged: run 'raftoral cluster verify'"
+            guard isPresent(rows), try selects(position.after, id: rows.text(3), root: rows.text(2)) else { continue }
+            var problem: String? = Self.damagedState
             let found = try families.run(position.after)
             if let found { problem = try add(found, root: rows.text(2)) }
             if let problem {
@@ -117,8 +137,8 @@ final class ExportPage {
         }
     }
 
-    private func selects(_ index: Int64, root: String) throws(StorageError) -> Bool {
-        if scope == .held { return true }
+    private func selects(_ index: Int64, id: String, root: String) throws(StorageError) -> Bool {
+        if scope == .held || keys.selects(ObjectID.text(ofCall: id)) { return true }
         if try families.matches(index) { return true }
         guard scope != .unspecified else { return false }
         return try standing(of: root).isSelected
@@ -135,18 +155,16 @@ final class ExportPage {
 
     /// Returns why the run cannot be exported, or not all of it.
     private func add(_ run: Execution, root: String) throws(StorageError) -> String? {
-        let isOwn = run.state.hold?.holder == holder
-        guard !run.state.isDeleted, scope != (isOwn ? .unheld : .held) else { return nil }
+        guard var result = TransferredRun(run, in: scope, holder: holder) else { return nil }
         if run.isSwiftWorkflow, run.isRunning {
             page.swiftCount += 1
             guard scope == .unheld else { return nil }
             let isMixed = try standing(of: root).hasMovable
             return isMixed ? "it is a Swift workflow, so its family cannot leave: let it end" : nil
         }
-        var result = TransferredRun(workflowID: run.request.workflowID, runID: run.state.runID)
-        if run.isRunning { result.stage = isOwn ? .exported : run.isHeld ? .failed : .copied }
-        if isOwn { result.heldMilliseconds = run.state.hold?.heldMilliseconds ?? 0 }
         if scope != .held {
+            if run.call.isOne, let problem = keys.problem { return problem }
+            result.object = try keys.mark(of: run)
             var description = run.description
             // `DescribeWorkflowExecution` leaves out large details, which the next attempts need.
             if run.isRunning { description.pendingActivities = run.activities.open.map(\.info) }
@@ -154,7 +172,8 @@ final class ExportPage {
             for event in run.state.bufferedEvents where run.isRunning {
                 result.bufferedEvents.appendField(HistoryField.events, event.encoded())
             }
-            let byteCount = result.description.count + result.bufferedEvents.count
+            let byteCount =
+                result.description.count + result.bufferedEvents.count + (result.object?.encoded().count ?? 0)
             guard byteCount <= Self.descriptionByteCountMax else {
                 return
                     "its description and buffered events exceed \(Self.descriptionByteCountMax) bytes: let its tasks end"
@@ -169,7 +188,9 @@ final class ExportPage {
         let losesMessage = run.state.undeliveredMessages.contains {
             switch $0.content {
             case .signal, .cancel, .parentClosed, .childConfirmed: scope == .families && !run.isRunning
-            case .startChild: scope == .families && !run.isRunning && run.state.hasRemoteMessages
+            case .startChild(let child):
+                scope == .families && !run.isRunning
+                    && (run.state.hasRemoteMessages || ObjectID.text(ofCall: child.workflowID) != nil)
             default: false
             }
         }
@@ -204,5 +225,16 @@ final class ExportPage {
 
     private var damage: StorageError {
         .damaged(file: search.database.path, offset: 0, reason: "the history of run \(position.after) is malformed")
+    }
+}
+
+extension TransferredRun {
+    /// The ids and the hold of a run or a state. Nil if the scope excludes it.
+    init?(_ run: Execution, in scope: ExportScope, holder: String) {
+        let isOwn = run.state.hold?.holder == holder
+        guard !run.state.isDeleted, scope != (isOwn ? .unheld : .held) else { return nil }
+        self.init(workflowID: run.request.workflowID, runID: run.state.runID)
+        if run.isRunning || run.kind == .object { stage = isOwn ? .exported : run.isHeld ? .failed : .copied }
+        if isOwn { heldMilliseconds = run.state.hold?.heldMilliseconds ?? 0 }
     }
 }

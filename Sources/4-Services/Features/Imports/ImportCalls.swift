@@ -89,9 +89,14 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
 
     private func setGate(_ call: any ServiceCall, _ request: SetGateRequest) {
         let gate = request.gate.map {
-            Gate(revision: $0.revision, state: GateState(rawValue: $0.closure.rawValue), openTypes: $0.openTypes)
+            Gate(
+                revision: $0.revision, state: GateState(rawValue: $0.closure.rawValue), openTypes: $0.openTypes,
+                closedClasses: $0.closedClasses.map {
+                    GateClass(name: $0.name, holder: $0.holder, revision: $0.revision)
+                })
         }
-        changeJournal(by: .setGate(gate: gate), for: call)
+        changeJournal(
+            by: .setGate(gate: gate, setsClasses: request.setsClasses && workflows.engine.rules.hasObjects), for: call)
     }
 
     private func changeJournal(by command: ExecutionCommand, for call: any ServiceCall) {
@@ -107,7 +112,10 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
             var record = ImportRecord($0, in: namespace)
             if workflows.engine.rules.namesMoves, case let gate = $0.gate ?? Gate() {
                 record.gate = NamespaceGate(
-                    revision: gate.revision, closure: Closure(rawValue: gate.state.rawValue), openTypes: gate.openTypes)
+                    revision: gate.revision, closure: Closure(rawValue: gate.state.rawValue), openTypes: gate.openTypes,
+                    closedClasses: gate.closedClasses.map {
+                        ClosedClass(name: $0.name, holder: $0.holder, revision: $0.revision)
+                    })
             }
             call.respond(record)
         }

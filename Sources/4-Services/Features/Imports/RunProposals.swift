@@ -42,10 +42,12 @@ final class RunProposals: WrappingCall {
         )
         var places: [UTF8Key: Int] = [:]
         for (index, change) in changes.enumerated() {
-            let place = places[UTF8Key(change.workflowID)] ?? waiting.count
+            // The calls of an object follow its state.
+            let id = UTF8Key(ObjectID.text(ofCall: change.workflowID) ?? change.workflowID)
+            let place = places[id] ?? waiting.count
             if change.commands.isEmpty { continue }
             if place == waiting.count { waiting.append([]) }
-            places[UTF8Key(change.workflowID)] = place
+            places[id] = place
             waiting[place].append(index)
         }
     }

@@ -89,9 +89,8 @@ struct ObjectCalls {
             workflows.runs.lookUp(.standalone(.object, id: object.text, runID: ""), in: name, for: call) { run in
                 guard let namespace = workflows.namespace(name, for: call) else { return }
                 // The other side of a move may have a newer state.
-                let start = Temporal.StartWorkflowExecutionRequest(workflowType: .init(name: object.className))
-                guard !namespace.isClosed(for: start.workflowKind) else {
-                    return call.failAsUnavailableEverywhere(namespace.closedRefusal(of: object.text))
+                if let reason = namespace.obstacle(toReading: object.text, state: run.map { ObjectState($0) }) {
+                    return call.failAsUnavailableEverywhere(reason)
                 }
                 guard let run else { return body(ReadObjectResponse(), namespace) }
                 guard let stored = ReadObjectResponse(ObjectState(run)) else {

@@ -22,7 +22,7 @@ extension ScheduleCalls {
         let limits = workflows.engine.namespaces.limits(of: request.namespaceName)
         var problem = prepare(&definition, schedule.policies ?? .init(), limits)
         do throws(SpecProblem) { _ = try schedule.spec?.canonical() } catch { problem = error.message }
-        let isSelected = filter.root.holds { term in known[term.name].map(term.surelyHolds) ?? false }
+        let isSelected = filter.surelyHolds(for: known)
         call.respond(CheckScheduleResponse(isSelected: isSelected, problem: problem ?? ""))
     }
 
@@ -44,6 +44,13 @@ extension ServiceCall {
         let description = try? Temporal.DescribeScheduleResponse(decoding: bytes)
         if description == nil { fail(.invalidArgument, "the description is no DescribeScheduleResponse") }
         return description
+    }
+}
+
+extension FilterSyntax {
+    /// Whether these values of attributes meet the filter, whatever the others are.
+    func surelyHolds(for known: [String: String]) -> Bool {
+        root.holds { term in known[term.name].map(term.surelyHolds) ?? false }
     }
 }
 

@@ -12,7 +12,7 @@ package struct OwnedRows: Sendable {
 
     private let name: String
     private let range: HashRange
-    private let hasObjects: Bool
+    package let hasObjects: Bool
 
     /// Without strays all rows pass, so read a store that has `changedIndex`.
     package init(_ namespace: Namespace?) {

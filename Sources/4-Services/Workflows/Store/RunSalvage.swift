@@ -42,15 +42,21 @@ struct RunSalvage {
         try supersedePredecessors(of: lost, source)
     }
 
-    /// As after a deletion, an earlier run must not become the newest of its workflow.
+    /// As after a deletion, an earlier run must not become the newest of its workflow. Nor must an object look new.
     private func supersedePredecessors(of lost: Set<UInt64>, _ source: StateDatabase) throws(StorageError) {
         var names: [[StateValue]] = []
+        var states: [StoredExecution] = []
         let sql = "SELECT namespace, workflow_id, run FROM run_states INDEXED BY states_by_workflow"
         try Self.eachReadable(sql, in: source) { row in
             guard lost.contains(row.number(2)) else { return }
             names.append([.integer(row.integer(0)), .text(row.text(1)), .integer(row.integer(2))])
+            let section = RunSection(clamping: row.integer(0))
+            guard section.kind == .object, let id = ObjectID(row.text(1)) else { return }
+            let runID = RunID(group: .firstWorkflows, index: LogIndex(row.number(2)))
+            states.append(ObjectState(lost: id, runID, in: section.namespace).run.takeUnstored())
         }
-        try write { _ throws(StorageError) in
+        try write { writer throws(StorageError) in
+            try writer.write(all: states)
             for name in names {
                 try target.execute(
                     "UPDATE run_states SET superseded = max(1, superseded) WHERE namespace = ? AND workflow_id = ? AND run < ? AND status != 1",
@@ -116,12 +122,14 @@ struct RunSalvage {
         if run.isHeld || !isHere(run.request.workflowID) { return false }
         var hasChanged = false
         for child in run.children.open where !child.execution.runID.isEmpty && isHere(child.execution.workflowID) {
+            // The run may have joined the call of another parent.
+            let isCall = namespace.hasObjects && ObjectID.isCall(child.execution.workflowID, type: child.workflowType)
             let activeCount = try target.number(
                 """
                 SELECT count(*) FROM run_states INDEXED BY states_by_workflow
-                WHERE namespace = ? AND workflow_id = ? AND parent_id = ? AND (status = 1 OR due_ms IS NOT NULL)
+                WHERE namespace = ? AND workflow_id = ? AND (parent_id = ? OR ?) AND (status = 1 OR due_ms IS NOT NULL)
                 """, .int(run.state.namespace), .text(child.execution.workflowID),
-                .text(run.state.request.workflowID))
+                .text(run.state.request.workflowID), .integer(isCall ? 1 : 0))
             guard activeCount == 0 else { continue }
             run.children.reportLoss(of: child, in: namespace.name)
             hasChanged = true

@@ -73,7 +73,9 @@ package struct RunWriter {
         let isActive = state.status == .running || state.hasWorkAfterEnd
         let run = isActive ? view(of: state, stored) : nil
         let former = old.flatMap { $0.status == .running ? view(of: $0, stored) : nil }
-        let calling = former ?? old.flatMap { $0.hasOpenCalls || $0.hasRemoteMessages ? view(of: $0, stored) : nil }
+        let calling =
+            former
+            ?? old.flatMap { $0.hasOpenCalls || $0.hasRemoteMessages || $0.hold != nil ? view(of: $0, stored) : nil }
         try replace(calling.map(taskRows) ?? [], by: run.map(taskRows) ?? [])
         slots.add(-1, forSlotsOf: former ?? old.flatMap { $0.keepsSlots ? view(of: $0, stored) : nil })
         slots.add(1, forSlotsOf: run)

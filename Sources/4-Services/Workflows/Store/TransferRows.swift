@@ -14,7 +14,7 @@ package enum TransferRows {
     private static let ofHold = "\(unqueued) AND t.kind = \(heldKind) AND t.due_ms = 0"
 
     static func add(of run: Execution, to rows: inout [TaskRow]) {
-        guard run.isHeld || run.hold.isImported, run.isRunning else { return }
+        guard run.isHeld || run.hold.isImported && run.isRunning else { return }
         if let hold = run.hold.current {
             let position = TaskPosition(
                 dueMilliseconds: 0, run: run.id.index, scheduledEventID: Int64(hold.stage.rawValue))
@@ -29,7 +29,7 @@ package enum TransferRows {
 
     /// A condition on the row of `run_states` that has this alias.
     package static func isHeld(_ alias: String) -> String {
-        "EXISTS (SELECT 1 FROM run_tasks t WHERE t.namespace = \(alias).namespace AND \(ofHold) AND t.run = \(alias).run)"
+        "EXISTS (SELECT 1 FROM run_tasks t WHERE t.namespace = \(alias).namespace & \(RunSection.highestNamespace) AND \(ofHold) AND t.run = \(alias).run)"
     }
 
     /// In the order of the log. An empty `stages`, `holder` or `workflowID` matches all.
@@ -41,8 +41,10 @@ package enum TransferRows {
         let tables =
             workflowID.isEmpty
             ? "run_tasks t CROSS JOIN run_states s ON ?5 = ''"
-            : "run_states s INDEXED BY states_by_workflow CROSS JOIN run_tasks t ON s.namespace = ?1 AND s.workflow_id = ?5"
-                + " AND s.closed_ms = \(RunTables.openMilliseconds)"
+            : "run_states s INDEXED BY states_by_workflow CROSS JOIN run_tasks t ON s.workflow_id = ?5"
+                + (ObjectID(workflowID) == nil
+                    ? " AND s.namespace = ?1 AND s.closed_ms = \(RunTables.openMilliseconds)"
+                    : " AND s.namespace IN (?1, ?1 + \(RunKind.object.section(of: 0)))")
         return try database.all(
             """
             SELECT t.run, s.workflow_id, s.run_id FROM \(tables) WHERE s.run = t.run AND t.namespace = ?1 AND \(ofHold)

@@ -23,11 +23,14 @@ struct ImportCommand: ClientCommand {
     @Include var scope: NamespaceOption
     @Option("--query -q", help: "A filter that selects the runs, such as \"WorkflowType = 'Order'\".")
     var query = ""
-    @Option("--workflow-id", help: "Select one workflow from an export, a backup, or the held runs.")
+    @Option("--workflow-id", help: "Select one workflow or object from an export, a backup, or the held runs.")
     var workflowID: String?
     @Flag(help: "Only read, and report the obstacles and the expected pause.") var check = false
     @Flag("--yes -y", help: "Do not ask for confirmation.") var yes = false
-    @Flag(help: "Do not wait for the source's workers and their attempts.") var force = false
+    @Flag(
+        help:
+            "Do not wait for the source's workers and their attempts. With --open: also open moved classes of objects.")
+    var force = false
     @Option(help: "Run only one phase of a move from Temporal.") var phase: CutoverOptions.Phase?
     @Flag(help: "Show the progress of the move into the namespace.") var status = false
     @Flag(help: "Open a namespace that an undone import, or a move to another cluster, has left closed.") var open =
@@ -132,14 +135,19 @@ struct ImportCommand: ClientCommand {
 
     private func showOrOpen(_ target: ImportTarget, _ format: OutputFormat, _ context: TransferContext) async throws {
         try await target.read()
-        if open, case let standing = MoveStanding(of: target), standing.closed {
+        if open, case let standing = MoveStanding(of: target), standing.closed || force && standing.closedClasses != nil
+        {
             let revision = target.record.gate?.revision
             guard !standing.isUnfinished else { throw TransferFailure("the import is unfinished. \(standing.advice)") }
             if !yes {
                 try await context.requireConsent(
                     "to open namespace '\(namespace)', although a workflow id could then run on both sides")
             }
-            try await target.setGate { if $0.revision == revision { $0.closure = .open } }
+            try await target.setGate { gate in
+                guard gate.revision == revision else { return }
+                gate.closure = .open
+                if force { gate.closedClasses = [] }
+            }
         }
         let standing = MoveStanding(of: target)
         if format == .table {

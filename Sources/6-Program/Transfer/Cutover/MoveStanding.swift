@@ -13,6 +13,8 @@ package struct MoveStanding: Encodable {
     package let source: String
     package let query: String
     package let closed: Bool
+    /// Nil if no class of objects is closed.
+    package let closedClasses: [String]?
     package let ended: Int64
     package let held: Int64
 
@@ -31,12 +33,20 @@ package struct MoveStanding: Encodable {
         closed =
             record.gate?.closure ?? .open != .open
             || record.closesNamespace && [.copying, .releasing, .undoing, .discarding].contains(record.phase)
+        let classes = record.gate?.closedClasses.map(\.name) ?? []
+        closedClasses = classes.isEmpty ? nil : classes
         (source, query, ended, held) = (record.source, record.query, record.endedCount, record.heldCount)
     }
 
     package var isUnfinished: Bool { ![.none, .done, .undone].contains(step) }
 
     package var advice: String {
+        guard let names = closedClasses?.joined(separator: ", "), !isUnfinished else { return nextStep }
+        return
+            "\(nextStep) The objects of these classes live elsewhere: \(names). --open --force lets their keys begin anew."
+    }
+
+    private var nextStep: String {
         switch step {
         case .copying: "The workflows run on the source. If no command is copying, repeat it."
         case .copied: "The workflows run on the source. Next: --phase switch, or --undo."

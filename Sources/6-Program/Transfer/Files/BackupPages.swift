@@ -48,14 +48,14 @@ struct BackupPages {
         guard let request = shard?.pages.request, let answer = try shard?.firstPage.take() ?? shard?.read(request),
             var page = shard?.pages.take(answer)
         else { return nil }
-        page.runs.removeAll { isOfOtherFile($0.workflowID) }
-        page.omitted.removeAll { isOfOtherFile($0.workflowID) }
+        page.runs.removeAll { isOfOtherFile($0.workflowID, hasObjects: answer.hasObjects) }
+        page.omitted.removeAll { isOfOtherFile($0.workflowID, hasObjects: answer.hasObjects) }
         return page
     }
 
-    private func isOfOtherFile(_ id: String) -> Bool {
+    private func isOfOtherFile(_ id: String, hasObjects: Bool) -> Bool {
         let name = selection.namespace.isEmpty ? defaultNamespace : selection.namespace
-        let hash = StableHash.workflow(id, in: name)
+        let hash = StableHash.workflow(id, in: name, hasObjects: hasObjects)
         return ranges.firstIndex { $0.contains(hash) } != ranges.count - 1
     }
 

@@ -3,7 +3,8 @@ import RaftoralProtoJSON
 
 /// What the first and the last line of an export say. Each has one member, so tools that sort members keep it recognizable.
 struct ExportManifest: Sendable {
-    static let format = 1
+    /// Format 2 adds objects. An export without them has format 1, which earlier releases read.
+    static let format = 2
     /// The lines of an export that is a folder, and the folder of its histories.
     static let indexName = "export.jsonl"
     static let historiesName = "histories"
@@ -15,6 +16,9 @@ struct ExportManifest: Sendable {
     var query = ""
     /// The source holds the running runs.
     var isMove = false
+    var hasObjects = false
+    /// Of a move.
+    var classes = MovedClasses()
     var runCount: Int?
     /// The JSON of `NamespaceSettings`.
     var settings: [UInt8] = []
@@ -24,8 +28,8 @@ struct ExportManifest: Sendable {
         writer.beginObject()
         writer.name(line.rawValue)
         writer.beginObject()
-        let literals =
-            line == .first ? [("format", "\(Self.format)"), ("move", "\(isMove)")] : [("runs", "\(runCount ?? 0)")]
+        var literals = line == .first ? [("move", "\(isMove)")] : [("runs", "\(runCount ?? 0)")]
+        if line == .first || hasObjects { literals.insert(("format", "\(hasObjects ? Self.format : 1)"), at: 0) }
         for (name, text) in literals {
             writer.name(name)
             writer.literal(Array(text.utf8)[...])
@@ -35,6 +39,7 @@ struct ExportManifest: Sendable {
                 writer.name(name)
                 writer.string(text)
             }
+            if !classes.isEmpty { writeClasses(to: &writer) }
         } else {
             var reader = JSONReader(settings[...])
             writer.name("settings")
@@ -43,6 +48,30 @@ struct ExportManifest: Sendable {
         writer.endObject()
         writer.endObject()
         return writer.bytes + [0x0A]
+    }
+
+    /// `classes` says for each one whether it moves.
+    private func writeClasses(to writer: inout JSONWriter) {
+        writer.name("gateRevision")
+        writer.string("\(classes.revision)")
+        writer.name("classes")
+        writer.beginObject()
+        for name in classes.moving.union(classes.staying).ordered() {
+            writer.name(name.text)
+            writer.literal(Array("\(classes.moving.contains(name))".utf8)[...])
+        }
+        writer.endObject()
+    }
+
+    private mutating func readClasses(_ reader: inout JSONReader) throws {
+        try reader.beginObject()
+        while let name = try reader.nextName() {
+            if try reader.boolean() {
+                classes.moving.insert(UTF8Key(name))
+            } else {
+                classes.staying.insert(UTF8Key(name))
+            }
+        }
     }
 
     /// Returns nil for a run.
@@ -63,15 +92,17 @@ struct ExportManifest: Sendable {
             switch name {
             case "format":
                 let found = String(decoding: try reader.number(), as: UTF8.self)
-                guard Double(found) == Double(Self.format) else {
+                guard Double(found) == 1 || Double(found) == Double(Self.format) else {
                     throw TransferFailure(
-                        "the export has format \(shortened(found)), and this program reads format \(Self.format): upgrade it"
+                        "the export has format \(shortened(found)), and this program reads up to format \(Self.format): upgrade it"
                     )
                 }
             case "id": id = try reader.text()
             case "namespace": namespace = try reader.text()
             case "query": query = try reader.text()
             case "move": isMove = try reader.boolean()
+            case "classes": try readClasses(&reader)
+            case "gateRevision": classes.revision = Int64(try reader.text()) ?? .max
             case "runs":
                 runCount = Double(String(decoding: try reader.number(), as: UTF8.self)).flatMap { Int(exactly: $0) }
             default:

@@ -7,7 +7,7 @@ struct ExportPages {
     private var cut: TransferredRun?
 
     init(namespace: String, query: String, scope: ExportScope) {
-        request = ExportRunsRequest(namespace: namespace, query: query, scope: scope)
+        request = ExportRunsRequest(namespace: namespace, query: query, scope: scope, takesObjects: true)
     }
 
     /// Returns the answer to `request` with only whole runs.

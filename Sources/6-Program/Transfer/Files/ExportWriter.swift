@@ -1,6 +1,8 @@
 import RaftoralBase
+import RaftoralEngine
 import RaftoralMessages
 import RaftoralProtoJSON
+import RaftoralProtobuf
 import RaftoralStorage
 
 /// Writes an export. Its lines get their file's name only when everything is durable. All of it blocks.
@@ -47,8 +49,9 @@ package final class ExportWriter: @unchecked Sendable {
                 workflowID: run.workflowID, runID: run.runID, history: run.history, description: run.description,
                 bufferedEvents: run.bufferedEvents)
             (line.isHeld, line.heldMilliseconds) = (isMove && run.stage == .exported, run.heldMilliseconds)
+            (line.object, line.state) = (run.object?.encoded() ?? [], run.objectState)
             do {
-                if let histories {
+                if let histories, !run.isState {
                     line.historyFile = "\(Self.safe(run.workflowID))_\(Self.safe(run.runID)).json"
                     try save(line.historyJSON(), as: histories + "/" + line.historyFile)
                 }

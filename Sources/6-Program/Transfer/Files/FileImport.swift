@@ -1,5 +1,6 @@
 import Glibc
 import RaftoralBase
+import RaftoralEngine
 import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
@@ -27,6 +28,7 @@ package final class FileImport {
     private var isRepetition = false
     /// That import has also ended, or the move is from this namespace. So what the cluster lacks may have run here, and been deleted or moved on.
     private var isFinished = false
+    private var takesObjects = false
     private var children: AwaitedChildren?
     /// Nil if the operator accepts timeouts.
     private var overdue: OverdueRuns?
@@ -142,6 +144,8 @@ package final class FileImport {
     private func transfer(_ supply: RunSupply, moving settings: NamespaceSettings?) async throws {
         let undo = "'raftoral import --undo' with the same --from and --namespace"
         let query = settings == nil ? selection.filter : supply.manifest?.query ?? ""
+        let classes = settings == nil ? nil : supply.manifest?.classes
+        if classes?.moving.isEmpty == false { try await requireObjects() }
         try await target.begin(
             source: report.source + moveSuffix, query: query, closesNamespace: settings != nil && !isRepetition)
         let id = Array((supply.manifest?.id ?? "-").utf8)
@@ -155,6 +159,7 @@ package final class FileImport {
         if target.record.phase == .copying {
             if target.record.closesNamespace {
                 try await target.setGate { ($0.closure, $0.openTypes) = (.importing, []) }
+                try await classes?.close(on: target)
             }
             try await target.update(notes: [ImportNote(key: Self.idKey, value: id)])
             try await copy(supply, by: target.importRuns)
@@ -173,6 +178,7 @@ package final class FileImport {
             try await overdue?.keepHeld(on: target)
         }
         try await target.release()
+        try await classes?.open(on: target)
         if let settings {
             let schedules = ScheduleMove(settings, target: target, context)
             for loss in try await schedules.resume(from: nil, reportsMissed: overdue != nil) {
@@ -193,12 +199,23 @@ package final class FileImport {
         seenCount += report.running + report.ended + report.held
     }
 
+    /// An earlier release would take calls for ordinary workflows. A check may precede the creation of the namespace.
+    private func requireObjects() async throws {
+        guard !takesObjects else { return }
+        let request = ExportRunsRequest(namespace: target.namespace, scope: .held, listsClasses: true)
+        takesObjects = try await target.call(request, tolerating: [.notFound])?.hasObjects ?? true
+        guard takesObjects else {
+            throw TransferFailure("\(selection.path) has objects, but \(ImportRefusal.lackOfObjects)")
+        }
+    }
+
     /// Another thread reads the next batch while the cluster takes this one.
     private func copy(_ supply: RunSupply, by send: @escaping ([TransferredRun]) async throws -> [ImportResult])
         async throws
     {
         var next: ExportRunsResponse? = ExportRunsResponse()
         while var batch = next {
+            if batch.runs.contains(where: { $0.object != nil }) { try await requireObjects() }
             for place in batch.runs.indices where isFinished { batch.runs[place].stage = .copied }
             try await context.each([true, false]) { [self] reads in
                 if reads {
@@ -241,7 +258,7 @@ package final class FileImport {
 
     /// The deletion of a workflow ends its children, and fails its parent. The import takes back neither.
     private func warnOfRelative(_ run: TransferredRun) {
-        guard !selection.workflowID.isEmpty, !run.workflowID.isExactly(selection.workflowID),
+        guard !selection.workflowID.isEmpty, !run.isState, !run.workflowID.isExactly(selection.workflowID),
             SourceRun(ForeignName(workflowID: run.workflowID, runID: run.runID), history: run.history)
                 .closedMicroseconds == .max
         else { return }

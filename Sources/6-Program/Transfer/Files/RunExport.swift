@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngine
 import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralProtobuf
@@ -6,6 +7,7 @@ import RaftoralTemporalMessages
 
 /// What an export has done.
 package struct ExportReport: Encodable {
+    /// With the states of objects.
     package var running = 0
     package var ended = 0
     /// Running Swift workflows, which cannot leave.
@@ -25,6 +27,9 @@ package final class RunExport {
     private let query: String
     private let context: TransferContext
     private var queues: Set<String> = []
+    private var classes = MovedClasses()
+    private var joiners = StayingJoiners()
+    private var hasWrittenObjects = false
     /// The first deadline of the runs that the move holds.
     private var earliest: (workflowID: String, deadline: FixedDeadline)?
 
@@ -55,6 +60,7 @@ package final class RunExport {
         try await settings.select(query: query, on: cluster, context)
         if isMove {
             for text in settings.warnings { context.reporter.warn(text) }
+            classes = try await MovedClasses.read(query: query, on: cluster) ?? classes
             try await checkAll()
         }
         let (writer, work) = (try open(), context.environment.work)
@@ -66,14 +72,17 @@ package final class RunExport {
                 try await cluster.setGate { if $0.closure == .open { ($0.closure, $0.openTypes) = (.exporting, []) } }
                 try await holdAll(isForced: isForced)
             }
+            try await closeClasses(isForced: isForced)
             // This reads them again, because a start in another shard may have been in flight at the pause.
             try await settings.pauseSchedules(query: query, on: cluster, context)
         }
         var manifest = ExportManifest(
             id: String(context.environment.randomSeed, radix: 16), namespace: cluster.namespace, query: query,
-            isMove: isMove)
+            isMove: isMove, hasObjects: !classes.isEmpty, classes: classes)
         try await work.run { [manifest] in try writer.begin(manifest) }
         try await pages(isMove ? .families : .unspecified) { try await append($0, to: writer, isMove: isMove) }
+        if isMove, !query.isEmpty, let problem = try await joiners.problem(on: cluster) { throw Self.stopped(problem) }
+        if hasWrittenObjects { manifest.hasObjects = true }
         try await settings.readQueues(queues.ordered(), from: cluster, context)
         (manifest.runCount, manifest.settings) = (report.running + report.ended, try settings.json())
         try await work.run { [manifest] in try writer.finish(manifest) }
@@ -94,13 +103,15 @@ package final class RunExport {
     }
 
     private func append(_ page: ExportRunsResponse, to writer: ExportWriter, isMove: Bool) async throws {
-        let runs = page.runs.filter { !isMove || $0.stage == .unspecified || $0.stage == .exported }
+        let runs = isMove ? try page.runs.filter(moves) : page.runs
         let unwritten = try await context.environment.work.run { try writer.append(runs, isMove: isMove) }
         for run in page.omitted + unwritten { fail(run.workflowID, run.runID, run.problem) }
         guard !isMove || report.problems == 0 else { throw Self.stopped("the runs above cannot move") }
         for run in runs where !unwritten.contains(where: { $0.runID == run.runID }) {
             if run.stage == .unspecified { report.ended += 1 } else { report.running += 1 }
             let found = try Temporal.DescribeWorkflowExecutionResponse(decoding: run.description)
+            if run.object != nil { hasWrittenObjects = true }
+            if isMove, !query.isEmpty { joiners.add(run, found) }
             if run.stage == .exported, let deadline = found.firstDeadline(after: run.heldMilliseconds),
                 deadline.milliseconds < earliest?.deadline.milliseconds ?? .max
             {
@@ -115,6 +126,30 @@ package final class RunExport {
     }
 
     // MARK: - Moving
+
+    /// A workflow that is not held may stay behind, but no part of a key.
+    private func moves(_ run: TransferredRun) throws -> Bool {
+        guard run.stage != .unspecified else { return classes.includes(run) }
+        let isReady = run.stage == .exported && classes.includes(run)
+        guard isReady || run.object != nil else { return false }
+        if let problem = try classes.problem(of: run) ?? (isReady ? nil : "its object has changed during the export") {
+            fail(run.workflowID, run.runID, problem)
+        }
+        return isReady
+    }
+
+    /// Calls of runs that are yet to be held would wait at a closed class, so this follows the first holds.
+    private func closeClasses(isForced: Bool) async throws {
+        classes = try await MovedClasses.read(query: query, on: cluster) ?? classes
+        for name in classes.staying.ordered() {
+            context.reporter.warn(
+                "the objects of class '\(name.text)' do not move: a moved workflow that calls one waits until they follow"
+            )
+        }
+        guard !classes.moving.isEmpty else { return }
+        try await classes.close(query: query, on: cluster)
+        try await holdAll(isForced: isForced)
+    }
 
     /// Waiting triggers and backfills cannot move, because the API does not show their times.
     package func requireNoWaitingActions() async throws {
@@ -149,7 +184,10 @@ package final class RunExport {
         for run in page.runs where run.stage == .failed {
             fail(run.workflowID, run.runID, "an import, or a move with another query, holds it: finish that first")
         }
-        let live = page.runs.filter { $0.stage == .copied }
+        for run in page.runs {
+            if let problem = try classes.problem(of: run) { fail(run.workflowID, run.runID, problem) }
+        }
+        let live = page.runs.filter { $0.stage == .copied && !$0.isState }
         for (run, result) in zip(live, try await cluster.check(live)) where result.outcome == .refused {
             fail(run.workflowID, run.runID, result.text)
         }
@@ -190,7 +228,7 @@ package final class RunExport {
     private func hold(_ run: TransferredRun, isForced: Bool) async throws -> String? {
         let request = HoldRunRequest(
             namespace: cluster.namespace, query: query, workflowID: run.workflowID, runID: run.runID,
-            isForced: isForced, beforeRevision: cluster.record.gate.map { $0.revision + 1 } ?? 0
+            isForced: isForced, beforeRevision: cluster.record.gate.map { $0.revision + 1 } ?? 0, isState: run.isState
         )
         do {
             try await cluster.call(request, tolerating: [.notFound])
@@ -210,7 +248,10 @@ package final class RunExport {
             throw TransferFailure(
                 "the move of namespace '\(cluster.namespace)' is finished: move it back from the other cluster")
         }
-        try await cluster.setGate { if query.isEmpty, $0.closure == .exporting { $0.closure = .open } }
+        try await cluster.setGate { gate in
+            if query.isEmpty, gate.closure == .exporting { gate.closure = .open }
+            MovedClasses.undo(query: query, in: &gate)
+        }
         try await pages(.held) { page in
             try await resolve(keepsOverdue ? withoutOverdue(page.runs) : page.runs, deletes: false)
         }
@@ -219,6 +260,7 @@ package final class RunExport {
 
     private func withoutOverdue(_ runs: [TransferredRun]) async throws -> [TransferredRun] {
         try await context.map(runs) { [self] run -> TransferredRun? in
+            if run.isState { return run }
             let description = try await cluster.describe(workflowID: run.workflowID, runID: run.runID)?.value
             guard let deadline = description?.firstDeadline(after: run.heldMilliseconds),
                 deadline.milliseconds <= context.environment.clock.wallMilliseconds
@@ -246,6 +288,7 @@ package final class RunExport {
             $0.pause(by: ScheduleMove.export(manifest.query)) != nil
         }
         for schedule in moved { try await schedule.dropWaitingActions(on: cluster) }
+        try await manifest.classes.closeForGood(query: manifest.query, on: cluster)
         while let batch = try await work.run({ try supply.next() }) {
             for run in batch.omitted { fail(run.workflowID, run.runID, run.problem) }
             try await resolve(batch.runs.filter { $0.stage == .fenced }, deletes: true)

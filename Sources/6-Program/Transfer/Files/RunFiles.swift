@@ -1,5 +1,6 @@
 import Glibc
 import RaftoralBase
+import RaftoralEngine
 import RaftoralMessages
 import RaftoralProtoJSON
 import RaftoralProtobuf
@@ -23,7 +24,7 @@ struct RunFiles {
     private var pending: [(path: String, depth: Int)] = []
     private var objects: JSONObjects?
 
-    /// - Parameter workflowID: selects that workflow and its descendants, unless it is empty.
+    /// - Parameter workflowID: selects that workflow and its descendants, or that object and its calls, unless it is empty.
     init(_ path: String, workflowID: String, disk: any Disk) throws {
         (self.disk, self.workflowID) = (disk, workflowID)
         let names = try? disk.list(path)
@@ -78,9 +79,7 @@ struct RunFiles {
             }
             do {
                 guard let run = try run(from: json) else { continue }
-                byteCount +=
-                    run.history.count + run.description.count + run.bufferedEvents.count + run.workflowID.utf8.count
-                    + 64
+                byteCount += run.byteCount + 32
                 batch.runs.append(run)
             } catch {
                 let (id, runID) = (JSONReader(json).member("workflowId"), JSONReader(json).member("runId"))
@@ -114,10 +113,15 @@ struct RunFiles {
     private func run(from json: ArraySlice<UInt8>) throws -> TransferredRun? {
         var line = try RunLine(json: json)
         if !line.historyFile.isEmpty, !line.hasUnknownFields { line.history = try history(in: line.historyFile) }
-        guard !line.history.isEmpty else { throw TransferFailure("the object has neither \"history\" nor \"events\"") }
+        let object = line.object.isEmpty ? nil : try TransferredObject(decoding: line.object)
+        guard !line.history.isEmpty || object?.role == .state else {
+            throw TransferFailure("the object has neither \"history\" nor \"events\"")
+        }
         if line.workflowID.isEmpty || line.runID.isEmpty { try identify(&line) }
         if !workflowID.isEmpty, !line.workflowID.isExactly(workflowID),
-            try Self.start(of: line).rootWorkflowExecution?.workflowID.isExactly(workflowID) != true
+            ObjectID.text(ofCall: line.workflowID)?.isExactly(workflowID) != true,
+            try line.history.isEmpty
+                || Self.start(of: line).rootWorkflowExecution?.workflowID.isExactly(workflowID) != true
         {
             return nil
         }
@@ -126,7 +130,7 @@ struct RunFiles {
         return TransferredRun(
             workflowID: line.workflowID, runID: line.runID, history: line.history, description: line.description,
             bufferedEvents: line.bufferedEvents, stage: isFenced ? .fenced : .copied,
-            heldMilliseconds: line.heldMilliseconds)
+            heldMilliseconds: line.heldMilliseconds, object: object, objectState: line.state)
     }
 
     private func history(in name: String) throws -> [UInt8] {

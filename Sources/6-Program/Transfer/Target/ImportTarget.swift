@@ -91,7 +91,7 @@ package final class ImportTarget: NamespaceClient {
             guard var gate = record.gate else { return nil }
             edit(&gate)
             gate.revision += 1
-            return SetGateRequest(namespace: namespace, gate: gate)
+            return SetGateRequest(namespace: namespace, gate: gate, setsClasses: true)
         }
     }
 

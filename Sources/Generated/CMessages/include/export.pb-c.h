@@ -184,10 +184,14 @@ struct  Raftoral__HoldRunRequest
    * not 0: it fails likewise once the gate has this revision. An undo raises that
    */
   int64_t before_revision;
+  /*
+   * of an object
+   */
+  protobuf_c_boolean is_state;
 };
 #define RAFTORAL__HOLD_RUN_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__hold_run_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Raftoral__HoldRunResponse

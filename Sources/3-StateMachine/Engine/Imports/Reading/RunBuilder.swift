@@ -74,6 +74,7 @@ struct RunBuilder {
             }
         }
         rebuild.finish()
+        try run.call.restore(transferred.object)
         restoreRequest()
         restoreTimes()
         description.restoreVersion(of: run)
@@ -124,7 +125,7 @@ struct RunBuilder {
 
     private mutating func restoreTask() {
         let time = history.events.last?.milliseconds ?? 0
-        if !check.hasHadTask {
+        if !check.hasHadTask || run.call.lacksKey {
             run.state.firstTaskMilliseconds = run.state.executionMilliseconds
             if run.state.isCancelRequested || run.updates.areWaiting { run.endBackoff(change(at: time)) }
         } else if run.isPaused {

@@ -26,13 +26,18 @@ extension UploadRunRequest: KeyedRequest {
 extension Router {
     func divide(_ call: any ServiceCall, _ request: some DividedRequest) {
         let (name, all) = (request.namespaceName, request.runs)
+        let hasObjects = !lacksObjects(name)
         guard (1...ImportCalls.requestRunCountMax).contains(all.count) else {
-            let hash = (request as? any NamedRun).map { StableHash.workflow($0.workflowID, in: name) } ?? 0
+            let hash =
+                (request as? any NamedRun).map { StableHash.workflow($0.workflowID, in: name, hasObjects: hasObjects) }
+                ?? 0
             return callShard(at: hash, request, for: call) {
                 if let shard = call.accept($0, in: name) { call.respond(shard.answer) }
             }
         }
-        let open = all.indices.map { (place: $0, hash: StableHash.workflow(all[$0].workflowID, in: name)) }
+        let open = all.indices.map {
+            (place: $0, hash: StableHash.workflow(all[$0].workflowID, in: name, hasObjects: hasObjects))
+        }
         send(open, of: request, results: all.map { _ in ImportResult() }, for: call)
     }
 

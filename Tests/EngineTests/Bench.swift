@@ -15,6 +15,7 @@ final class Bench {
     var principal: [UInt8] = []
     private var index: LogIndex = 0
     private(set) var effects: [ExecutionEffect] = []
+    var didApply: ((ExecutionCommand, ApplyContext, ExecutionResult, [ExecutionEffect]) -> Void)?
 
     /// With the rules of this protocol level.
     init(level: UInt32 = Version.protocolLevel) {
@@ -27,6 +28,7 @@ final class Bench {
         let context = ApplyContext(group: .firstWorkflows, index: index, timeMilliseconds: now)
         let (result, effects) = machine.apply(command, context, offers: offers, by: principal)
         self.effects = effects
+        didApply?(command, context, result, effects)
         // The comparison reads the whole run, which the tests of limits make very large.
         if index <= 100 { XCTAssertNil(machine.runInconsistency()) }
         return result

@@ -91,7 +91,9 @@ final class Transcript {
     }
 
     private func name(_ state: ExecutionState, _ index: LogIndex) {
-        let id = state.request.workflowID
+        // A slash in a name introduces a task, so a call has the name of its own id, and a state that of its key.
+        let whole = state.request.workflowID
+        let id = whole.hasPrefix(ObjectID.prefix) ? String(whole.split(separator: "/").last ?? "") : whole
         let number = runs.values.count { $0.workflowID == id } + 1
         runs[index] = KnownRun(name: number == 1 ? id : "\(id)#\(number)", workflowID: id, runID: state.runID)
         printer.aliases[state.runID] = "$\(id)#\(number)"

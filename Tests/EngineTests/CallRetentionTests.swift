@@ -95,6 +95,13 @@ final class CallRetentionTests: XCTestCase {
         XCTAssertTrue(needsConsent(bench.run, at: bench.run.history.count - 1))
     }
 
+    func test_aDeletedCallCountsAsExpired() {
+        completeCall()
+        bench.apply(.delete(.init(execution: .init(workflowID: a))))
+        XCTAssertFalse(bench.has(a))
+        XCTAssertTrue(needsConsent(bench.run))
+    }
+
     func test_theCallsOfDescendantsAndSuccessorsCount() {
         bench.start()
         let first = bench.run

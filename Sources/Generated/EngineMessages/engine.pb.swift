@@ -6368,7 +6368,7 @@ extension OutgoingMessage {
         /// From protocol level 10 on.
         /// an ended call asks this caller whether it keeps it.
         case expiryQuestion(Temporal.WorkflowExecution)
-        /// Tells this parent that its child has made a call.
+        /// Tells this parent that its child is or has made a call that it does not keep.
         case callNotice(ParentExecution)
     }
 }

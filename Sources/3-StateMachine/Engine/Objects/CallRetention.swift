@@ -15,9 +15,9 @@ extension CallPart {
     /// Time brings the run nothing but its expiry.
     var onlyAwaitsExpiry: Bool { run.state.isRetainedCall && !run.state.owesWork }
 
-    /// The runs that the next question needs, so that the entry of the deadline can answer it.
-    var askedRuns: [RunName] {
-        guard run.state.isRetainedCall, let caller = nextCaller else { return [] }
+    /// With these runs, the entry that sends a message to the next caller can also deliver it.
+    var namesOfNextCaller: [RunName] {
+        guard isOne, let caller = nextCaller else { return [] }
         return run.outbox.receivers(of: [OutgoingMessage.Content.expiryQuestion(caller)])
     }
 
@@ -54,6 +54,13 @@ extension CallPart {
         } else {
             run.state.isDeleted = true
         }
+    }
+
+    /// An operator deletes the call, so its callers can no longer count on joining it.
+    func warnCallers() {
+        guard isOne, !run.state.isDeleted, run.state.resetRun == 0 else { return }
+        if let parent = run.state.parent { run.outbox.send(.callNotice(parent)) }
+        for joiner in joiners { run.outbox.send(.callNotice(joiner)) }
     }
 
     /// A later run of the caller may have joined the call since the question, and is asked next.

@@ -85,11 +85,15 @@ package struct CallerPart: RunPart {
         return MessageAnswer(outcome: .done, keptMilliseconds: kept)
     }
 
-    /// The parent may have been reset, or have continued as new, since it started the child.
+    /// The event of the notice has led to a call that its run does not keep. That run may have been reset or continued since.
     static func take(notice: ParentExecution, in engine: ExecutionMachine, _ change: inout Change) {
         func mark(_ parent: Execution, _ change: inout Change) {
             engine.update(parent, &change) { parent, _ in
-                parent.calling.noteCall { $0.unkeptEventID = max($0.unkeptEventID, notice.initiatedEventID) }
+                parent.calling.noteCall { made in
+                    made.unkeptEventID = max(made.unkeptEventID, notice.initiatedEventID)
+                    // The notice may be about a call that a reset has removed from the history.
+                    if !made.pendingJoins.isEmpty || made.hasOtherJoins { made.hasLapsed = true }
+                }
             }
         }
         let named = engine.lookUp(workflowID: notice.execution.workflowID, runID: notice.execution.runID)

@@ -26,6 +26,9 @@ extension CallPart {
         } else if run.isRunning || joiners.count < Self.joinerCountMax {
             reached("a workflow joins the call of another caller")
             run.state.objectCall?.joiners.append(caller)
+        } else {
+            // This caller cannot keep the call.
+            run.outbox.send(.callNotice(caller))
         }
         if !run.isRunning { reportEnd(to: caller) }
     }

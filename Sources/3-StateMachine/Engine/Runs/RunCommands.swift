@@ -44,7 +44,8 @@ extension ExecutionCommand.Advance: AnyLevelCommand {
     var traits: CommandTraits { run == 0 ? .freesSpace : [] }
     var expectedTasks: ExpectedTasks { .nextWorkflowTask(of: run) }
     func receivers(from run: Execution) -> [RunName] {
-        let receivers = run.outbox.receivers(of: run.outbox.messages.lazy.compactMap(\.content)) + run.call.askedRuns
+        let receivers =
+            run.outbox.receivers(of: run.outbox.messages.lazy.compactMap(\.content)) + run.call.namesOfNextCaller
         // The budget of an entry may reach only the first ones.
         return run.outbox.passableTurns != 0 ? run.outbox.turnTakers + receivers : receivers + run.outbox.turnTakers
     }
@@ -69,10 +70,13 @@ extension ExecutionCommand.Delete: RulesLevelCommand {
     var runTarget: Target { Target(execution) }
     /// An ended run may be in the way of an import, by its id or by a quota.
     var traits: CommandTraits { [.passesHoldsIfEnded, .isJobStep, .isStoredAtOnce, .freesSpace] }
-    func receivers(from run: Execution) -> [RunName] { run.outbox.receiversOfEnd }
+    func receivers(from run: Execution) -> [RunName] { run.outbox.receiversOfEnd + run.call.namesOfNextCaller }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        engine.update(try engine.find(self.execution), &change) { $0.delete(&$1) }
+        engine.update(try engine.find(self.execution), &change) { run, change in
+            run.call.warnCallers()
+            return run.delete(&change)
+        }
     }
 }
 

@@ -3649,7 +3649,7 @@ struct  Raftoral__Engine__OutgoingMessage
      */
     Temporal__Api__Common__V1__WorkflowExecution *expiry_question;
     /*
-     * tells this parent that its child has made a call
+     * tells this parent that its child is or has made a call that it does not keep
      */
     Raftoral__Engine__ParentExecution *call_notice;
   };

@@ -8,11 +8,15 @@ from contextlib import closing
 
 import grpc
 
+from migration.busy_bank import Bank, assert_unavailable
+from migration.export_sides import END
 from storage.checksums import PAGE, crc32c
 from storage.data_files import data, stop
 from storage.write_load import Load
+from support.commands import succeed
 from support.many_runs import LoadedNode
 from support.nodes import leader_and_followers, wait_for
+from support.object_player import STATE, ObjectPlayer
 from support.temporal_player import Player, command
 from workflow_features.versioned_player import PINNED, VersionedPlayer
 
@@ -108,3 +112,22 @@ def test_verify_compares_a_large_state_in_parts(processes):
     loaded.start(36, 1_000_000)
     found = json.loads(loaded.command("cluster", "verify", "--output", "json"))
     assert (found["runCount"], loaded.node.group().applied_index) == (36, found["index"] + 1)
+
+
+def test_a_recovery_holds_the_key_of_a_lost_state_and_keeps_joiners(processes):
+    node = processes.node("--bootstrap").wait_until_running()
+    bank = Bank(processes, node, "bank").create()
+    described, files = bank.fill(), ObjectPlayer(node.channel, "File", "bank")
+    files.send("lost", "set", 0)
+    files.complete(files.task(), command("record_marker", marker_name=STATE, details={"state": MARKED}), END)
+    bank.run("export", "--out", "files.jsonl", "--query", "WorkflowType = 'File'")
+    change_marked_history(processes, node)
+    succeed(processes, "cluster", "recover", "--data-dir", data(node), "--address", node.address, "--yes")
+    bank.node = processes.node(port=node.port).wait_until_running()
+    files.channel = bank.node.channel
+    assert_unavailable(files, "lost")
+    assert "could not read this state" in bank.run("import", "--held", "list")[0]
+    bank.take("files.jsonl")
+    bank.run("import", "--held", "release", "--yes")
+    assert files.ask("ReadObject", key="lost").state.data == MARK
+    bank.finish(described)

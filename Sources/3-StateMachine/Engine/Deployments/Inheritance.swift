@@ -77,18 +77,23 @@ extension VersionPart {
     func obstacle(to _: Move) -> Move.Obstacle? { nil }
 }
 
-extension ExecutionMachine {
+extension RunStarts {
     /// The versioning of the run that the command begins. Refuses an override that no worker could obey.
     func versioning(for start: ExecutionCommand.Start) throws(ExecutionRejection) -> RunVersioning? {
-        guard start.parent != nil || !start.request.versioningOverride.isEmpty, rules.hasDeployments else { return nil }
+        guard start.parent != nil || !start.request.versioningOverride.isEmpty, engine.rules.hasDeployments else {
+            return nil
+        }
         let queue = start.request.taskQueue.name
-        let parent = start.parent.flatMap { scope.owns(id: $0.execution.workflowID) ? cache[$0.run] : nil }
+        let parent = start.parent.flatMap {
+            engine.scope.owns(id: $0.execution.workflowID) ? engine.cache[$0.run] : nil
+        }
         let inherited =
             start.inherited
-            ?? parent?.version.inheritedVersioning(forRunOn: queue, withOneTime: rules.inheritsOneTimeOverrides)
-        guard let override = try scope.checked(start.request.versioningOverride, on: queue, pin: .unversioned) else {
+            ?? parent?.version.inheritedVersioning(forRunOn: queue, withOneTime: engine.rules.inheritsOneTimeOverrides)
+        guard let override = try engine.scope.checked(start.request.versioningOverride, on: queue, pin: .unversioned)
+        else {
             // A call that starts the next one would keep its build forever.
-            return objects.isCall(start.request) ? nil : inherited
+            return engine.objects.isCall(start.request) ? nil : inherited
         }
         return RunVersioning(forced: override)
     }

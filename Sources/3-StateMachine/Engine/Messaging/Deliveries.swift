@@ -154,7 +154,7 @@ package struct Deliveries {
         let start = ExecutionCommand.Start(
             runID: change.makeRunID(parent.execution.runID + "child \(parent.initiatedEventID)"), request: request,
             parent: parent, former: change.former, function: message.function, inherited: inherited)
-        do { _ = try engine.versioning(for: start) } catch { return MessageAnswer(outcome: .invalidOverride) }
+        do { _ = try engine.starts.versioning(for: start) } catch { return MessageAnswer(outcome: .invalidOverride) }
         do {
             if case .started(_, let runID, _, _) = try engine.starts.apply(start, &change) {
                 return MessageAnswer(outcome: .done, runID: runID)

@@ -22,7 +22,7 @@ package struct RunStarts {
         }
         if let reason = Validation.zone(of: request.cronSchedule, among: engine.zones) { throw .invalid(reason) }
         // A bad override is refused before a running workflow is terminated for the start.
-        if !request.versioningOverride.isEmpty { _ = try engine.versioning(for: start) }
+        if !request.versioningOverride.isEmpty { _ = try versioning(for: start) }
         if change.injectedBugs.checksQuotaFirst { try engine.scope.requireQuota() }
         let last = engine.lookUp(workflowID: request.workflowID)
         if let result = try engine.objects.admit(start, after: last, &change) { return result }
@@ -165,7 +165,7 @@ package struct RunStarts {
             start.request.requestEagerExecution && delay == 0
             && (!engine.rules.ordersAndLimitsTasks || TaskPriority(start.request.priority).mayBeEager)
             && engine.scope.settings(.admission, start.request.workflowType.name) == nil
-        let versioning = try engine.versioning(for: start)
+        let versioning = try self.versioning(for: start)
         let state = ExecutionState(
             runID: start.runID, request: start.request.kept, status: .running, startedMilliseconds: change.now,
             nextAttempt: 1, firstTaskMilliseconds: change.now + delay, firstRunID: start.runID,
@@ -184,7 +184,7 @@ package struct RunStarts {
                 run.callbacks.register(
                     start.request.completionCallbacks, requestID: start.request.requestID, isAttached: false, change)
             }
-            var attributes = run.startAttributes(start.request, change.rules)
+            var attributes = StartEvent(run: run).attributes(start.request, change.rules)
             if !start.request.cronSchedule.isEmpty { attributes.initiator = .cronSchedule }
             attributes.eagerExecutionAccepted =
                 isEager && run.call.objectID.map { engine.scope.keyLines[$0].isEmpty } ?? true
@@ -216,33 +216,6 @@ extension Execution {
         .alreadyStarted(
             workflowID: request.workflowID, runID: state.runID, startRequestID: request.requestID,
             firstRunID: state.firstRunID)
-    }
-
-    func startAttributes(
-        _ request: Temporal.StartWorkflowExecutionRequest, _ rules: Rules
-    ) -> Temporal.WorkflowExecutionStartedEventAttributes {
-        let executionTimeout = request.workflowExecutionTimeout.milliseconds
-        let delay = state.firstTaskMilliseconds - state.startedMilliseconds
-        let parent = state.parent
-        var attributes = Temporal.WorkflowExecutionStartedEventAttributes(
-            workflowType: request.workflowType, parentWorkflowNamespace: parent == nil ? "" : namespaceName,
-            parentWorkflowExecution: parent?.execution, parentInitiatedEventID: parent?.initiatedEventID ?? 0,
-            taskQueue: .normal(request.taskQueue.name), input: request.input,
-            workflowExecutionTimeout: .init(limit: executionTimeout), workflowRunTimeout: request.effectiveRunTimeout,
-            workflowTaskTimeout: .init(milliseconds: workflowTask.timeout), originalExecutionRunID: state.runID,
-            identity: request.identity, firstExecutionRunID: state.firstRunID,
-            retryPolicy: rules.recordsDetails ? request.retryPolicy?.filled : request.retryPolicy,
-            attempt: state.attempt,
-            workflowExecutionExpirationTime: executionTimeout == 0
-                ? nil : .init(milliseconds: state.chainExpiresMilliseconds), cronSchedule: request.cronSchedule,
-            firstWorkflowTaskBackoff: rules.recordsDetails ? .init(milliseconds: delay) : .init(limit: delay),
-            memo: request.memo?.encoded() ?? [], searchAttributes: request.searchAttributes?.encoded() ?? [],
-            header: request.header, workflowID: request.workflowID, rootWorkflowExecution: state.root,
-            priority: request.priority, completionCallbacks: callbacks.all.map(\.callback),
-            propagatedNexusSerializationContext: request.propagatedNexusSerializationContext)
-        if parent != nil, rules.fillsAllFields { attributes.parentWorkflowNamespaceID = namespaceID }
-        version.current?.record(in: &attributes)
-        return attributes
     }
 
     /// The next workflow task does not wait for the rest of a start delay, or for the time of a retry or cron run.

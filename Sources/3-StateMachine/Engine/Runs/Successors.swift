@@ -36,7 +36,7 @@ extension RunStarts {
             var request = successor.state.request
             request.input = successor.input
             request.header = successor.header
-            var start = run.startAttributes(request, change.rules)
+            var start = StartEvent(run: run).attributes(request, change.rules)
             start.continuedExecutionRunID = former.state.runID
             start.initiator = successor.initiator
             run.sdk.didStart(header: start.header, change.rules)

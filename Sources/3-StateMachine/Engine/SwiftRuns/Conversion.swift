@@ -64,7 +64,7 @@ extension Execution {
         var start = request
         start.input = function.input.list
         _ = add(
-            .workflowExecutionStartedEventAttributes(startAttributes(start, Rules(level: 0))),
+            .workflowExecutionStartedEventAttributes(StartEvent(run: self).attributes(start, Rules(level: 0))),
             at: function.startedMilliseconds,
             index: id.index)
         for record in function.records.ordered(by: { ($0.index, $0.position) < ($1.index, $1.position) }) {

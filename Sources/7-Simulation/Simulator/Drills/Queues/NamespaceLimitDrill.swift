@@ -15,7 +15,8 @@ struct NamespaceLimitDrill: QueueDrill {
         ("payload_bytes", 2_097_152, 16_384, 3_145_728), ("history_events", 51_200, 100, 204_800),
         ("history_bytes", 52_428_800, 65_536, 104_857_600), ("signals", 10_000, 1, 40_000),
         ("updates", 2_000, 1, 4_000),
-        ("open_updates", 10, 1, 100),
+        ("open_updates", 10, 1, 100), ("key_backlog", 10_000, 1, 1_000_000),
+        ("call_retention_seconds", 86_400, 1, 315_360_000),
     ]
 
     func playLimits() async throws {

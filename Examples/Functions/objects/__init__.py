@@ -1,0 +1,1 @@
+"""Programs with objects. README.md describes them."""

@@ -39,6 +39,9 @@ case ${1:-} in
         install_peers
         scripts/packaging/build-typescript.sh
         measure throughput.function_rates ${SDK:+--release "$SDK"} "${former[@]}" "${rows[@]}" ;;
+    objects) ## writes of objects beside a function, and 1,000,000 idle keys; SDK=0.5.0, FORMER=PROGRAM, ROWS="python idle", SCALE=0.1
+        scripts/packaging/build-typescript.sh
+        measure throughput.object_rates ${SDK:+--release "$SDK"} "${scale[@]}" "${former[@]}" "${rows[@]}" ;;
     map) ## ctx.map over 20,000 and 200,000 items: time and the worker's memory; ROWS="python typescript", SCALE=0.1
         scripts/packaging/build-typescript.sh
         measure throughput.function_maps "${scale[@]}" "${rows[@]}" ;;

@@ -22,6 +22,7 @@
 //   fanout N     N runs, each with -W activities at once; `alarms N`: with -W timers, due in -w seconds
 //   jobs N       runs N activities without a workflow to their ends; `queue N` only starts them, and `work N` ends them
 //   steps N      runs N of Raftoral's Swift workflow `fibonacci`, of -a steps each, and waits for their results
+//   keys N       gives N keys of the object class `Idle` a state, each with one call
 //   idle N       only measures, for N seconds
 //
 //   -p PID, -D DIRECTORY  of the server, for its figures     -x PREFIX, -o NUMBER  of the ids, and of the first run
@@ -184,10 +185,10 @@ static void report(Usage before, long count) {
 // ---- Progress of the runs
 
 static enum { WAITING, WAKE, TERMINATE, ENTITIES, ENDED, TIMERS, BACKLOG, DRAIN, FANOUT, ALARMS, LISTS, COUNT, READ, IDLE, PAGES,
-              JOBS, QUEUE_JOBS, WORK, STEPS, PAUSED, MODE_COUNT } mode;
+              JOBS, QUEUE_JOBS, WORK, STEPS, PAUSED, KEYS, MODE_COUNT } mode;
 static const char *modeNames[] = {
   "waiting", "wake", "terminate", "entities", "ended", "timers", "backlog", "drain", "fanout", "alarms", "lists", "count", "read", "idle",
-  "pages", "jobs", "queue", "work", "steps", "paused"};
+  "pages", "jobs", "queue", "work", "steps", "paused", "keys"};
 
 typedef struct { int stepCount; bool isSettled; } Run;
 static Run *runs;
@@ -197,6 +198,7 @@ static char firstProblem[400], identity[48];
 
 static Run *runAt(long run) { return run >= first && run < first + (span ? span : total) ? &runs[run - first] : NULL; }
 #define ID "%s-%08ld"
+#define CALL_ID "raftoral/object/Idle/key-%08ld/1"
 #define STICKY "%s-own-%ld"
 #define QUEUE "%s-queue-%ld"
 
@@ -205,6 +207,8 @@ static Run *runAt(long run) { return run >= first && run < first + (span ? span 
 static long idNumber(Field field) {
   const char *id = text(field);
   size_t count = strlen(prefix);
+  long key;
+  if (mode == KEYS) return sscanf(id, CALL_ID, &key) == 1 ? key : -1;
   return !strncmp(id, prefix, count) && strlen(id) == count + 9 ? atol(id + count + 1) : -1;
 }
 
@@ -283,6 +287,25 @@ static void start(long run) {
   begin("StartWorkflowExecution", &request, didSend, run, NULL);
 }
 
+static void beginTask(Field answer, long worker);
+
+static void didStartCall(Call *call, Field answer) { if (!isRefused(call)) beginTask(get(answer, 2), 0); }
+
+/// Asks for the call's task in the answer.
+static void startCall(long run) {
+  Buffer request = {0}, input = {0};
+  putText(&request, 1, "%s", namespace);
+  putText(&request, 2, CALL_ID, run);
+  putNamed(&request, 3, "Idle");
+  putNamed(&request, 4, QUEUE, prefix, run % queueCount);
+  putPayload(&input, 1, "fill", 0);
+  putMessage(&request, 5, &input);
+  putText(&request, 9, "%s", identity);
+  putText(&request, 10, "%08x-0000-4000-8000-%012lx", ownPID, run);
+  putNumber(&request, 17, 1);
+  begin("StartWorkflowExecution", &request, didStartCall, run, NULL);
+}
+
 static Buffer requestAbout(long run) {
   Buffer request = {0};
   putText(&request, 1, "%s", namespace);
@@ -337,6 +360,7 @@ static void beginRun(long run) {
   else if (mode == TERMINATE) { Buffer request = requestAbout(run); begin("TerminateWorkflowExecution", &request, didSend, run, NULL); }
   else if (mode == JOBS || mode == QUEUE_JOBS) startJob(run);
   else if (mode == STEPS) startSteps(run);
+  else if (mode == KEYS) startCall(run);
   else if (mode != DRAIN && mode != WORK) start(run);
 }
 
@@ -420,11 +444,21 @@ static void putChild(Buffer *request, long run) {
   putCommand(request, 11, 12, &child);
 }
 
+static void putState(Buffer *request, long run) {
+  Buffer marker = {0}, details = {0};
+  putText(&marker, 1, "raftoral/state");
+  putText(&details, 1, "state");
+  putPayloads(&details, 2, run, 1);
+  putMessage(&marker, 2, &details);
+  putCommand(request, 9, 10, &marker);
+}
+
 /// The workflow code of all modes.
 static void decide(Task *task, Buffer *request) {
   long run = task->run, steps = runAt(run) ? runAt(run)->stepCount + task->activityCount + task->timerCount : 0;
   if (run < 0 || task->mustEnd || mode == DRAIN) task->isEnd = true;
   else if (task->mustStartChild) putChild(request, run);
+  else if (mode == KEYS) { putState(request, run); task->isEnd = true; }
   else if (mode == WAITING || mode == ENDED) {
     if (!task->isStart && !task->activityCount) return;
     if (task->lastStep < activityCount) putActivity(request, run, task->lastStep + 1);
@@ -502,14 +536,18 @@ enum { STICKY_QUEUE = -1 };
 static void pollTasks(long worker, long queue, bool isForActivities);
 
 static void didPollWorkflowTask(Call *call, Field answer) {
-  Field token = get(answer, 1), execution = get(answer, 2);
   pollTasks(call->run, (long)call->context, false);
-  if (call->status != OK || !token.count) return;
+  if (call->status == OK) beginTask(answer, call->run);
+}
+
+static void beginTask(Field answer, long worker) {
+  Field token = get(answer, 1), execution = get(answer, 2);
+  if (!token.count) return;
   Task *task = calloc(1, sizeof *task);
   put(&task->token, token.bytes, token.count);
   put(&task->execution, execution.bytes, execution.count);
   task->run = runNumber(execution);
-  task->worker = call->run;
+  task->worker = worker;
   task->seenEventID = get(answer, 4).value;
   continueTask(task, get(answer, 8), get(answer, 9));
 }

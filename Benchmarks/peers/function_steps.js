@@ -1,6 +1,6 @@
 // Durable functions of the shapes in function_steps.py. resident_workers.py describes the input and the output.
 const { App } = require("raftoral");
-const { load } = require("./load.js");
+const { serveJobs } = require("./load.js");
 
 // A result that fails the check of the load loop.
 const WRONG = -1;
@@ -32,22 +32,4 @@ async function execute(shape, steps, id) {
   return handle.result();
 }
 
-async function main() {
-  const lines = require("readline").createInterface({ input: process.stdin })[Symbol.asyncIterator]();
-  for await (const line of lines) {
-    const [address, ...words] = line.split(" ");
-    const shape = words.pop();
-    const [steps, atOnce, seconds, warmUp] = words.map(Number);
-    const run = (/** @type {string} */ id) => execute(shape, steps, id);
-    const worker = await app.serve(address);
-    await load(run, steps, atOnce, warmUp);
-    console.log("begin");
-    await lines.next();
-    console.log("end", await load(run, steps, atOnce, seconds));
-    await lines.next();
-    await worker.close();
-    console.log("idle");
-  }
-}
-
-main();
+serveJobs(app, (shape, steps) => (id) => execute(shape, steps, id));

@@ -19,3 +19,25 @@ exports.load = async function load(run, steps, atOnce, duration) {
   times.sort((one, other) => one - other);
   return [times.length, times[times.length >> 1], times[Math.floor(times.length * 0.99)], times[times.length - 1]].join(" ");
 };
+
+/**
+ * Serves an app of Raftoral for each job that resident_workers.py describes. `prepare` returns the function that does one run.
+ * @type {(app: any, prepare: (shape: string, steps: number) => (id: string) => Promise<unknown>) => Promise<void>}
+ */
+exports.serveJobs = async function serveJobs(app, prepare) {
+  const lines = require("readline").createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+  for await (const line of lines) {
+    const [address, ...words] = line.split(" ");
+    const shape = words.pop();
+    const [steps, atOnce, seconds, warmUp] = words.map(Number);
+    const run = prepare(shape, steps);
+    const worker = await app.serve(address);
+    await exports.load(run, steps, atOnce, warmUp);
+    console.log("begin");
+    await lines.next();
+    console.log("end", await exports.load(run, steps, atOnce, seconds));
+    await lines.next();
+    await worker.close();
+    console.log("idle");
+  }
+};

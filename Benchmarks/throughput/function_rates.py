@@ -124,15 +124,11 @@ def compare(arguments: argparse.Namespace, language: str, folder: pathlib.Path) 
         compare_case(arguments, case, variants_of(arguments, language, case, packages), peers, folder)
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    add_rows(parser, LANGUAGES)
+def begin_comparison(parser: argparse.ArgumentParser, title: str) -> argparse.Namespace:
+    """Adds the flags of a comparison with a release, parses all, and isolates this program."""
     parser.add_argument("--release", metavar="VERSION", help="compare with the SDKs of this release, such as 0.5.0")
     parser.add_argument("--former", type=pathlib.Path, metavar="PROGRAM", help="compare with this earlier raftoral program")
-    parser.add_argument("--cases", nargs="+", choices=CASES, help="Benchmarks/README.md describes them (default: all)")
     parser.add_argument("--nodes", nargs="+", type=int, choices=(1, 3), help="the sizes of the clusters (default: both)")
-    parser.add_argument("--step-calls", nargs="+", choices=("separate", "task"), help=f"add these values of {STEP_CALLS}")
-    parser.add_argument("--no-dbos", action="store_true", help="leave DBOS out")
     parser.add_argument("--seconds", type=float, default=SECONDS, help="of each measurement (default: RAFTORAL_BENCH_SECONDS)")
     arguments = parser.parse_args()
     if arguments.seconds <= 0:
@@ -142,10 +138,20 @@ def main() -> int:
             parser.error(f"there is no program {arguments.former}")
         arguments.former = arguments.former.resolve()
     isolate()
-    print_circumstances(f"Durable functions, medians of {ROUNDS} rounds of {arguments.seconds:g} s")
+    print_circumstances(f"{title}, medians of {ROUNDS} rounds of {arguments.seconds:g} s")
     if arguments.release or arguments.former:
         sdks, server = arguments.release or "this checkout", arguments.former or "of this checkout"
         print(f"The system '{RELEASED}' has the SDKs of {sdks} and the server {server}.")
+    return arguments
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    add_rows(parser, LANGUAGES)
+    parser.add_argument("--cases", nargs="+", choices=CASES, help="Benchmarks/README.md describes them (default: all)")
+    parser.add_argument("--step-calls", nargs="+", choices=("separate", "task"), help=f"add these values of {STEP_CALLS}")
+    parser.add_argument("--no-dbos", action="store_true", help="leave DBOS out")
+    arguments = begin_comparison(parser, "Durable functions")
     return run_rows(arguments.rows, partial(compare, arguments))
 
 

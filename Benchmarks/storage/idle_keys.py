@@ -1,0 +1,44 @@
+"""The row `idle` of `make bench NAME=objects`: the memory and the disk of keys whose calls have expired."""
+
+import pathlib
+import time
+
+from harness.measure import PROGRAMS, field, resident_kibibytes, table, wait_until
+from harness.nodes import PATIENCE, Failed, Grown, Node, build_grow, require_disk
+from throughput.workflows import number, wait_for_batch
+
+STATE_BYTE_COUNT = 100
+# The default of --memory.
+RESIDENT_MEBIBYTES_MAX = 1024
+KEY_BYTE_COUNT_MAX = 2000
+# With fewer keys, the free pages that the store keeps in reserve outweigh them.
+JUDGED_KEY_COUNT_MIN = 200_000
+SAMPLE_COUNT = 200
+
+
+def check_states(node: Node, count: int) -> None:
+    for index in range(count - 1, -1, -max(1, count // SAMPLE_COUNT)):
+        key = f"key-{index:08}"
+        answer = node.call_path("/raftoral.ObjectService/ReadObject", field(2, b"Idle"), field(3, key.encode()))
+        if f'"{index} 1 '.encode() not in answer:
+            raise Failed(f"{key} has lost its state: {answer!r}")
+
+
+def measure_idle_keys(count: int, folder: pathlib.Path) -> None:
+    require_disk(folder, 1 + count // 250_000)
+    with Node(PROGRAMS / "raftoral", folder / "node", "--bootstrap", "--no-busy-wait") as node:
+        node.command("namespace", "update", "default", "--call-retention", "1s", "--yes")
+        grown = Grown(build_grow(folder), node, "keys", count, "-b", STATE_BYTE_COUNT)
+        print(f"{count:,} keys with states of {STATE_BYTE_COUNT} bytes, written in {grown.seconds:.0f} s.", flush=True)
+        began = time.monotonic()
+        wait_until("all calls have expired", lambda: node.metric("raftoral_workflow_runs") == 0, PATIENCE)
+        print(f"Their last call has expired {time.monotonic() - began:.0f} s later.", flush=True)
+        wait_for_batch(node)
+        check_states(node, count)
+        resident, peak = resident_kibibytes(node.process.pid) / 1024, node.peak_mebibytes
+        node.stop()
+        stored, whole = node.store_byte_count / count, node.byte_count() / count
+    titles = ["resident MiB", "peak MiB", "bytes a key in the state store", "with the log"]
+    table(titles, [list(map(number, (resident, peak, stored, whole)))])
+    if peak > RESIDENT_MEBIBYTES_MAX or (count >= JUDGED_KEY_COUNT_MIN and stored >= KEY_BYTE_COUNT_MAX):
+        raise Failed(f"idle keys must fit {RESIDENT_MEBIBYTES_MAX} MiB of memory, at under {KEY_BYTE_COUNT_MAX} bytes of disk each")

@@ -60,6 +60,7 @@ fuzz() {
 models() { scripts/deps.sh spin gcc && scripts/check-models.sh; }
 kills() { make stress NAME=crash; }
 churn() { make stress NAME=churn; }
+objects() { make stress NAME=objects && make bench NAME=objects SDK=0.5.0; }
 cold() { RAFTORAL_COLD_RUNS=10000 RAFTORAL_COLD_RATE=200 pytest -s Tests/Python/backups/test_cold_storage.py -k away; }
 equal() {
     make simulate COUNT="${COUNT:-1000}" EQUAL=1 &&
@@ -198,7 +199,7 @@ variants() { PYTEST_ADDOPTS+=" -m variant" scripts/test.sh xctest python simulat
 
 all=(variants dist packages cluster versions migration adapters examples tutorials simulate fuzz models kills churn cold equal temporal moving
     everything promotion splits failover image compose guide systemd kubernetes ui seaweedfs jwt login cutover bounds repairs address thread
-    benchmarks copies tenants exports functions runtimes soak)
+    benchmarks copies tenants exports functions objects runtimes soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

@@ -30,6 +30,8 @@ case ${1:-} in
     kills-orders) ## ORDERS=10000 Swift workflows while nodes are killed KILLS=100 times
         make build PRODUCT=order-service
         RAFTORAL_ORDERS=${ORDERS:-10000} RAFTORAL_ORDER_KILLS=${KILLS:-100} pytest faults/test_order_kills.py ;;
+    objects) ## TRANSFERS=10000 between objects, through kills, a halving, a planned switch and the deploy of a changed model
+        RAFTORAL_TRANSFERS=${TRANSFERS:-10000} pytest faults/test_object_ledger.py -s ;;
     kills-import) ## RUNS=10000 running workflows come from Temporal's server while the command and the leader are killed
         worker=$(scripts/testing/go-worker.sh moved)
         export_if_set RAFTORAL_GO_WORKER "$worker"

@@ -110,6 +110,10 @@ package struct RunWriter {
         }
         usage.add(Int64(stored.events.bytes.count), to: state.namespace)
         if state.kind == .activity, let old { try updateOptions(of: index, from: old, to: state) }
+        // A later run of a caller has taken over its call. The row must not depend on when the batch was written.
+        if let parent = state.parent?.execution.runID, let known = old?.parent?.execution.runID, known != parent {
+            try database.execute("UPDATE run_states SET parent_run_id = ? WHERE run = ?", .text(parent), index)
+        }
         if state.isDeleted, !isActive { return try delete(stored.index) }
         for (firstID, bytes) in rows.events {
             try newEvents.add([index, .integer(firstID), .bytes(bytes)])

@@ -101,7 +101,8 @@ def check_key(function: Target, key: KeyFunction) -> None:
 async def check_owner(client: Client, function: Target, run: pb.WorkflowExecutionInfo, remedy: str) -> None:
     """Refuses the run of another function. A Temporal workflow may continue as another, so its first run counts, too."""
     wanted, workflow_id = (function.name, function._queue), run.execution.workflow_id
-    if (run.type.name, run.task_queue) == wanted:
+    # The id of a call belongs to its key, whichever queue has served it.
+    if (run.type.name, run.task_queue) == wanted or (function._callee and run.type.name == function.name):
         return
     first = await find_run(client, workflow_id, run.first_run_id)
     if not first or (first.type.name, first.task_queue) != wanted:

@@ -179,6 +179,21 @@ def test_a_reset_caller_joins_its_call_until_that_has_expired(bank):
     assert bank.work() == 2435
 
 
+def test_the_reset_of_a_function_needs_consent_because_its_arguments_may_change(bank):
+    bank.caller.start()
+    bank.caller.complete(bank.caller.task(), bank.deposit(), sdk_metadata={"sdk_name": "raftoral-python", "lang_used_flags": [2]})
+    bank.work()
+    assert "other arguments" in bank.reset("caller", "--to", "first-task", succeeds=False)
+    bank.reset("caller", "--to", "first-task", "--allow-repeats")
+
+
+def test_the_repair_of_a_clients_call_is_not_advised(bank):
+    bank.send("ada", "add", 1000, id="pay")
+    bank.complete(bank.task(), force_create_new_workflow_task=True)
+    bank.call("TerminateWorkflowExecution", workflow_execution={"workflow_id": PAY})
+    assert bank.plan(PAY).advice.action == "settle"
+
+
 def fail_with_call(bank):
     bank.complete(bank.task(), GIVE_UP)
     bank.caller.history(having="child_workflow_execution_failed")

@@ -37,6 +37,9 @@ struct CallVerdicts {
             plan.add(risks: [], against: [SafetyCondition.hasKey.rawValue])
             throw RepairObstacle(text)
         }
+        if !newest.isRunning, newest.state.parent == nil {
+            plan.caution("The client of the call has got its failure, and may have called again with a new id.")
+        }
         guard !newest.isRunning, !newest.call.joiners.isEmpty else { return }
         plan.doubt(.unhandled, "Several callers have got the failure of the call, and may have compensated for it.")
     }

@@ -13,6 +13,8 @@ struct RunDifference {
     private let options: RepairOptions
     /// The choice of a point is consent to its risks, as in Temporal, unless the steps of the run pause.
     private let isChosen: Bool
+    /// Our SDKs derive the id of a call from its arguments.
+    private let derivesCallIDs: Bool
 
     /// - Parameter plan: has what the repairs of the children change.
     init(
@@ -23,6 +25,7 @@ struct RunDifference {
         self.point = point
         self.options = options
         isChosen = point.reason == .choice && !steps.pauses
+        derivesCallIDs = run.sdk.format > 0
         self.plan.add(warnings: point.warnings)
         let firstFailureID = point.retried.compactMap { steps[$0]?.endID }.min() ?? .max
         // The error with which the code has ended is then the one that began the compensations, so its fix cannot replay them.
@@ -75,6 +78,11 @@ struct RunDifference {
         let isMadeAgain = point.reason != .nonDeterminism && step.begunID < point.faultID && !isAfterFailure
         if step.isCall, step.child != nil || !step.hasEnded, !plan.repeatsCalls, point.reason == .choice || isMadeAgain
         {
+            if derivesCallIDs, point.reason == .choice, step.outcome != .failed {
+                let text =
+                    "The \(step.title) acts a second time if the new run gives it other arguments, such as the time."
+                plan.doubt(.actsOnce, text)
+            }
             return plan.add(.joined, step)
         }
         if step.child != nil, !step.hasEnded {

@@ -1345,7 +1345,7 @@ const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor =
   (ProtobufCMessageInit) raftoral__transferred_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__transferred_object__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__transferred_object__field_descriptors[8] =
 {
   {
     "role",
@@ -1419,9 +1419,35 @@ static const ProtobufCFieldDescriptor raftoral__transferred_object__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "calling_event_id",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TransferredObject, calling_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_dropped_calls",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TransferredObject, has_dropped_calls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__transferred_object__field_indices_by_name[] = {
+  6,   /* field[6] = calling_event_id */
   2,   /* field[2] = changed_milliseconds */
+  7,   /* field[7] = has_dropped_calls */
   5,   /* field[5] = joiners */
   3,   /* field[3] = place_milliseconds */
   4,   /* field[4] = place_sequence */
@@ -1431,7 +1457,7 @@ static const unsigned raftoral__transferred_object__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__transferred_object__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__transferred_object__descriptor =
 {
@@ -1441,7 +1467,7 @@ const ProtobufCMessageDescriptor raftoral__transferred_object__descriptor =
   "Raftoral__TransferredObject",
   "raftoral",
   sizeof(Raftoral__TransferredObject),
-  6,
+  8,
   raftoral__transferred_object__field_descriptors,
   raftoral__transferred_object__field_indices_by_name,
   1,  raftoral__transferred_object__number_ranges,
@@ -3282,19 +3308,21 @@ const ProtobufCMessageDescriptor raftoral__import_setting_response__descriptor =
   (ProtobufCMessageInit) raftoral__import_setting_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__key_role__enum_values_by_number[5] =
+static const ProtobufCEnumValue raftoral__key_role__enum_values_by_number[6] =
 {
   { "KEY_ROLE_UNSPECIFIED", "RAFTORAL__KEY_ROLE__KEY_ROLE_UNSPECIFIED", 0 },
   { "KEY_ROLE_STATE", "RAFTORAL__KEY_ROLE__KEY_ROLE_STATE", 1 },
   { "KEY_ROLE_DELAYED_CALL", "RAFTORAL__KEY_ROLE__KEY_ROLE_DELAYED_CALL", 2 },
   { "KEY_ROLE_WAITING_CALL", "RAFTORAL__KEY_ROLE__KEY_ROLE_WAITING_CALL", 3 },
   { "KEY_ROLE_GRANTED_CALL", "RAFTORAL__KEY_ROLE__KEY_ROLE_GRANTED_CALL", 4 },
+  { "KEY_ROLE_CALLER", "RAFTORAL__KEY_ROLE__KEY_ROLE_CALLER", 5 },
 };
 static const ProtobufCIntRange raftoral__key_role__value_ranges[] = {
-{0, 0},{0, 5}
+{0, 0},{0, 6}
 };
-static const ProtobufCEnumValueIndex raftoral__key_role__enum_values_by_name[5] =
+static const ProtobufCEnumValueIndex raftoral__key_role__enum_values_by_name[6] =
 {
+  { "KEY_ROLE_CALLER", 5 },
   { "KEY_ROLE_DELAYED_CALL", 2 },
   { "KEY_ROLE_GRANTED_CALL", 4 },
   { "KEY_ROLE_STATE", 1 },
@@ -3308,9 +3336,9 @@ const ProtobufCEnumDescriptor raftoral__key_role__descriptor =
   "KeyRole",
   "Raftoral__KeyRole",
   "raftoral",
-  5,
+  6,
   raftoral__key_role__enum_values_by_number,
-  5,
+  6,
   raftoral__key_role__enum_values_by_name,
   1,
   raftoral__key_role__value_ranges,

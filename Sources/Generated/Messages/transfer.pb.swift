@@ -14,6 +14,8 @@ public enum KeyRole: ProtobufEnum {
     case waitingCall
     /// It holds the key, or has held it.
     case grantedCall
+    /// An ordinary workflow.
+    case caller
     /// Of a later version of the contract.
     case unrecognized(Int32)
 
@@ -24,6 +26,7 @@ public enum KeyRole: ProtobufEnum {
         case 2: self = .delayedCall
         case 3: self = .waitingCall
         case 4: self = .grantedCall
+        case 5: self = .caller
         default: self = .unrecognized(rawValue)
         }
     }
@@ -35,6 +38,7 @@ public enum KeyRole: ProtobufEnum {
         case .delayedCall: 2
         case .waitingCall: 3
         case .grantedCall: 4
+        case .caller: 5
         case .unrecognized(let number): number
         }
     }
@@ -297,14 +301,21 @@ public struct TransferredObject: WireMessage {
     public var placeSequence: Int64
     /// The ids of the workflows that await an open call besides its parent.
     public var joiners: [String]
+    /// The calls that a reset of this run could repeat, although its history does not have them.
+    /// the start of the last child that has made one.
+    public var callingEventID: Int64
+    /// An earlier reset has removed some.
+    public var hasDroppedCalls: Bool
 
-    public init(role: KeyRole = .unspecified, stateVersion: String = "", changedMilliseconds: Int64 = 0, placeMilliseconds: Int64 = 0, placeSequence: Int64 = 0, joiners: [String] = []) {
+    public init(role: KeyRole = .unspecified, stateVersion: String = "", changedMilliseconds: Int64 = 0, placeMilliseconds: Int64 = 0, placeSequence: Int64 = 0, joiners: [String] = [], callingEventID: Int64 = 0, hasDroppedCalls: Bool = false) {
         self.role = role
         self.stateVersion = stateVersion
         self.changedMilliseconds = changedMilliseconds
         self.placeMilliseconds = placeMilliseconds
         self.placeSequence = placeSequence
         self.joiners = joiners
+        self.callingEventID = callingEventID
+        self.hasDroppedCalls = hasDroppedCalls
     }
 }
 
@@ -328,11 +339,15 @@ extension TransferredObject: ProtobufMessage {
             changedMilliseconds: raw.pointee.changed_milliseconds,
             placeMilliseconds: raw.pointee.place_milliseconds,
             placeSequence: raw.pointee.place_sequence,
-            joiners: try FieldReader.list(raw.pointee.n_joiners, raw.pointee.joiners) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.TransferredObject.joiners") })
+            joiners: try FieldReader.list(raw.pointee.n_joiners, raw.pointee.joiners) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.TransferredObject.joiners") },
+            callingEventID: raw.pointee.calling_event_id,
+            hasDroppedCalls: raw.pointee.has_dropped_calls != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.hasDroppedCalls { writer.varint(8, self.hasDroppedCalls ? 1 : 0) }
+        if self.callingEventID != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.callingEventID)) }
         for element in self.joiners.reversed() { writer.text(6, element) }
         if self.placeSequence != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.placeSequence)) }
         if self.placeMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.placeMilliseconds)) }

@@ -14,6 +14,7 @@ from sharding.groups import Groups, answered
 from support.commands import succeed
 from support.nodes import PATIENCE, free_port, wait_for
 from support.object_player import ObjectPlayer, call_id
+from support.temporal_player import Player, command
 
 ADA = "raftoral/object/Account/ada"
 ACCOUNTS = ("--query", "WorkflowType = 'Account'")
@@ -60,6 +61,19 @@ def test_keys_survive_a_halving_and_moves_out_of_and_into_their_shards(processes
     old.take("back.jsonl")
     old.run("export", "--finish", "there", "--yes", code=1)
     old.finish(described)
+
+
+def test_an_imported_parent_knows_that_its_child_has_made_a_call(old, new):
+    parent, child = (Player(old.node.channel, name, "bank") for name in ("parent", "child"))
+    parent.run(command("start_child_workflow_execution", **child.start_request()))
+    child.complete(child.task(), command("start_child_workflow_execution", **old.accounts.call_request("ada", "add", 5)))
+    old.accounts.work()
+    child.complete(child.task(), command("complete_workflow_execution"))
+    parent.history(having="child_workflow_execution_completed")
+    old.run("export", "--move", "--out", "family.jsonl")
+    new.take("family.jsonl")
+    outcome = new.accounts.attempt("ResetWorkflowExecution", workflow_execution={"workflow_id": "parent"}, workflow_task_finish_event_id=4)
+    assert "acts twice" in getattr(outcome, "message", "")
 
 
 def test_a_halving_keeps_the_keys_that_a_move_holds(processes):

@@ -10,4 +10,6 @@ extension TransferredRun {
 
     /// It is the state of an object, and has no history.
     package var isState: Bool { object?.role == .state }
+    /// The run is the state or a call of an object.
+    package var isOfKey: Bool { object != nil && object?.role != .caller }
 }

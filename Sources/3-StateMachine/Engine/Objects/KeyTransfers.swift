@@ -48,7 +48,7 @@ extension CallPart {
 
     /// Follows the replay of an imported history. Only the source can say that the run is a call. Its joiners join again at their release.
     func restore(_ object: TransferredObject?) throws(ImportRefusal) {
-        guard let object else {
+        guard let object, object.role != .caller else {
             run.state.objectCall = nil
             return
         }
@@ -63,6 +63,25 @@ extension CallPart {
         }
         (call.placeMilliseconds, call.placeSequence) = (object.placeMilliseconds, object.placeSequence)
         run.state.objectCall = call
+    }
+}
+
+extension CallerPart {
+    /// Adds what the run knows of calls that are not in its history.
+    package func transferred(with object: TransferredObject?) -> TransferredObject? {
+        guard let made = run.state.madeCalls else { return object }
+        var marked = object ?? TransferredObject(role: .caller)
+        marked.callingEventID = made.unkeptEventID
+        marked.hasDroppedCalls = made.hasOtherJoins || !made.pendingJoins.isEmpty
+        return marked.callingEventID > 0 || marked.hasDroppedCalls ? marked : object
+    }
+
+    func restore(_ object: TransferredObject?) {
+        guard let object, object.callingEventID > 0 || object.hasDroppedCalls else { return }
+        var made = run.state.madeCalls ?? MadeCalls()
+        made.unkeptEventID = max(made.unkeptEventID, object.callingEventID)
+        (made.hasOtherJoins, made.hasLapsed) = (object.hasDroppedCalls, object.hasDroppedCalls)
+        run.state.madeCalls = made
     }
 }
 

@@ -164,7 +164,7 @@ final class ExportPage {
         }
         if scope != .held {
             if run.call.isOne, let problem = keys.problem { return problem }
-            result.object = try keys.mark(of: run)
+            result.object = run.calling.transferred(with: try keys.mark(of: run))
             var description = run.description
             // `DescribeWorkflowExecution` leaves out large details, which the next attempts need.
             if run.isRunning { description.pendingActivities = run.activities.open.map(\.info) }

@@ -60,7 +60,7 @@ struct RunReading: Sendable {
                 eventID: 1)
         } else if run.object != nil, !hasObjects {
             change.result = ImportResult(refusing: ImportRefusal.lackOfObjects)
-        } else if run.object == nil, hasObjects, isRunning,
+        } else if !run.isOfKey, hasObjects, isRunning,
             ObjectID.isCall(run.workflowID, type: state.request.workflowType.name)
         {
             change.result = ImportResult(

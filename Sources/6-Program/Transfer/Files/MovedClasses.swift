@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngine
 import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralProtobuf
@@ -70,7 +71,7 @@ struct MovedClasses: Sendable {
 
     /// Whether the run is an ordinary workflow, or belongs to a class that moves.
     func includes(_ run: TransferredRun) -> Bool {
-        run.object == nil || Self.className(in: run.workflowID).map { moving.contains($0) } == true
+        !run.isOfKey || Self.className(in: run.workflowID).map { moving.contains($0) } == true
     }
 
     /// Why a state or a running run cannot leave without a class that stays.
@@ -78,7 +79,7 @@ struct MovedClasses: Sendable {
         guard !staying.isEmpty else { return nil }
         let children = try Temporal.DescribeWorkflowExecutionResponse(decoding: run.description).pendingChildren
         var ids = children.filter { !$0.runID.isEmpty }.map(\.workflowID)
-        if run.object != nil { ids.append(run.workflowID) }
+        if run.isOfKey { ids.append(run.workflowID) }
         guard let name = ids.compactMap(Self.className).first(where: { staying.contains($0) })?.text else { return nil }
         return "it needs the objects of class '\(name)', which move only all together: "
             + "add \"OR WorkflowType = '\(name)'\" to --query, or exclude it"

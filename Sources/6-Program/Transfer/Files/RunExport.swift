@@ -131,7 +131,7 @@ package final class RunExport {
     private func moves(_ run: TransferredRun) throws -> Bool {
         guard run.stage != .unspecified else { return classes.includes(run) }
         let isReady = run.stage == .exported && classes.includes(run)
-        guard isReady || run.object != nil else { return false }
+        guard isReady || run.isOfKey else { return false }
         if let problem = try classes.problem(of: run) ?? (isReady ? nil : "its object has changed during the export") {
             fail(run.workflowID, run.runID, problem)
         }

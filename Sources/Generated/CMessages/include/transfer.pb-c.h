@@ -53,7 +53,11 @@ typedef enum _Raftoral__KeyRole {
   /*
    * it holds the key, or has held it
    */
-  RAFTORAL__KEY_ROLE__KEY_ROLE_GRANTED_CALL = 4
+  RAFTORAL__KEY_ROLE__KEY_ROLE_GRANTED_CALL = 4,
+  /*
+   * an ordinary workflow
+   */
+  RAFTORAL__KEY_ROLE__KEY_ROLE_CALLER = 5
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__KEY_ROLE)
 } Raftoral__KeyRole;
 typedef enum _Raftoral__HoldStage {
@@ -221,10 +225,21 @@ struct  Raftoral__TransferredObject
    */
   size_t n_joiners;
   char **joiners;
+  /*
+   * The calls that a reset of this run could repeat, although its history does not have them.
+   */
+  /*
+   * the start of the last child that has made one
+   */
+  int64_t calling_event_id;
+  /*
+   * an earlier reset has removed some
+   */
+  protobuf_c_boolean has_dropped_calls;
 };
 #define RAFTORAL__TRANSFERRED_OBJECT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__transferred_object__descriptor) \
-    , RAFTORAL__KEY_ROLE__KEY_ROLE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL }
+    , RAFTORAL__KEY_ROLE__KEY_ROLE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0 }
 
 
 struct  Raftoral__ImportRecord

@@ -75,6 +75,7 @@ struct RunBuilder {
         }
         rebuild.finish()
         try run.call.restore(transferred.object)
+        run.calling.restore(transferred.object)
         restoreRequest()
         restoreTimes()
         description.restoreVersion(of: run)

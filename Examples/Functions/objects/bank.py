@@ -20,7 +20,7 @@ accounts = app.object("Account", Account)
 @accounts.method
 async def open_account(ctx: raftoral.ObjectContext[Account], cents: int) -> None:
     if not ctx.state.is_open:
-        ctx.state = Account(cents, is_open=True)
+        ctx.state.cents, ctx.state.is_open = cents, True
 
 
 @accounts.method

@@ -64,7 +64,9 @@ async def deliver(ctx: raftoral.ObjectContext[Mailbox], event: Event) -> None:
     for signal, waiter in ctx.state.waiters_by_signal.items():
         with contextlib.suppress(raftoral.StepFailed):  # The waiter was terminated.
             await ctx.send(waiter, signal, event)
-    ctx.state = Mailbox(event=event, timer_id=await ctx.start_child(expire.of(ctx.key).options(delay=KEEP)))
+    ctx.state.waiters_by_signal.clear()
+    ctx.state.event = event
+    ctx.state.timer_id = await ctx.start_child(expire.of(ctx.key).options(delay=KEEP))
 
 
 @mailboxes.method

@@ -1,11 +1,13 @@
 """The programs in Examples/Functions/objects: as commands on a node, and on a server that skips time."""
 
+import asyncio
 import contextlib
 import importlib.util
 import signal
 import subprocess
 import sys
 from datetime import timedelta
+from unittest.mock import AsyncMock
 
 import pytest
 import raftoral
@@ -66,6 +68,14 @@ def test_the_bank_in_typescript_moves_money_once(node, tmp_path):
     (tmp_path / "bank.mjs").write_text("\n".join(lines_of(*node_command(), "-p", script, EXAMPLES / "bank.mts")))
     (tmp_path / "node_modules").symlink_to(REPOSITORY / ".build/node_modules")
     assert [lines_of("node", tmp_path / "bank.mjs") for _ in range(2)] == [BALANCES] * 2
+
+
+def test_states_change_in_place_so_that_a_rollback_stalls_no_call(example):
+    bank, events = example("bank"), example("events")
+    opening, delivery = bank.accounts._methods["open_account"], events.mailboxes._methods["deliver"]
+    for method, state, argument in (opening, bank.Account(), 1), (delivery, events.Mailbox(), events.Event("a", "b", "c")):
+        asyncio.run(method._body(ctx := AsyncMock(state=state, key="ada"), argument))
+        assert ctx.state is state and state != type(state)()
 
 
 def test_the_chat_streams_its_answers_in_order(node):

@@ -6,7 +6,8 @@ import json
 from dataclasses import field, make_dataclass
 from datetime import date
 from decimal import Decimal
-from typing import Any
+from types import SimpleNamespace
+from typing import Annotated, Any
 
 import pydantic
 import pytest
@@ -81,6 +82,45 @@ def test_a_field_is_renamed_or_removed_only_on_request():
             call(model(name, amount=(int, 0)), payload)
     aliased = model("Cart", amount=(int, pydantic.Field(0, validation_alias="cents")))
     assert [json.loads(call(cls, payload).data) for cls in (aliased, Migrating, Retiring)] == [{"amount": 500}, {"euros": 5}, {"amount": 0}]
+
+
+def hiding(form, retired=(), **added):
+    """A cart whose item cannot be paired with its stored fields."""
+    item = model("Item", __config__={"frozen": True}, name=(str, "tea"), **added)
+    item.__retired_fields__ = retired
+    if form == "set":
+        return model("Cart", count=(int, 0), held=(frozenset[item], frozenset({item(), item(name="milk")})))
+    dump, load = {
+        "wrapped": (lambda one: [one.model_dump()], lambda data: data[0]),
+        "json": (lambda one: one.model_dump_json(), json.loads),
+        "row": (lambda one: list(vars(one).values()), lambda data: dict(zip(item.model_fields, data))),
+        "text": (lambda one: ":".join(vars(one).values()), lambda data: dict(zip(item.model_fields, data.split(":")))),
+    }[form]
+    hint = Annotated[item, pydantic.PlainSerializer(dump), pydantic.BeforeValidator(lambda one: one if type(one) is item else load(one))]
+    return model("Cart", count=(int, 0), held=(hint, item()))
+
+
+@pytest.mark.parametrize("form", ["set", "wrapped", "json", "row", "text"])
+def test_an_unknown_field_that_cannot_be_kept_stalls_only_a_writing_call(form):
+    def count(cart):
+        cart.count += 1
+
+    old, new = hiding(form), hiding(form, extra=(str, "x"))
+    with pytest.raises(raftoral.UsageError, match="held.* would lose.*deploy the newer code"):
+        call(old, payload := stored(new()), count)
+    assert call(old, payload) == payload
+    allowed = [(new, payload), (new, stored(old()))]
+    if form not in ("row", "text"):
+        renamed = hiding(form, other=(str, pydantic.Field("", validation_alias=pydantic.AliasChoices("other", "extra"))))
+        allowed += [(hiding(form, ("extra",)), payload), (renamed, payload)]
+    for cls, given in allowed:
+        assert json.loads(call(cls, given, count).data)["count"] == 1
+
+
+def test_a_call_that_a_rollback_stalls_gets_the_harmless_advice_first():
+    replay = SimpleNamespace(is_replaying=True, pinned=lambda key: None)
+    with pytest.raises(raftoral.UsageError, match="dropped; after a rollback, deploy the newer code again, or reset.*deletes"):
+        StateType("Cart", model("Cart"), False).read(stored(model("Cart", extra=(int, 1))()), replay, "state")
 
 
 def test_wrong_declarations_are_refused():

@@ -8,8 +8,9 @@ from . import schema as pb
 from .rules import STRICT, Pins, admits
 from .stored.building import problem_of
 from .stored.hints import hint_of
+from .stored.removals import REMEDY
 from .stored.shapes import Problem
-from .stored.unknown import UnknownFields
+from .stored.unknown import REPLAY_REMEDY, UnknownFields
 from .values import NOTES_KEY, pack
 
 # A state with its notes, before and after the codec.
@@ -39,7 +40,11 @@ class StateType:
         return payload
 
     def read(self, payload: pb.Payload, pins: Pins | None = None, key: str = "") -> tuple[Any, UnknownFields | None]:
-        value = STRICT.take(payload, self.hint, self.what, pins, key)
+        try:
+            value = STRICT.take(payload, self.hint, self.what, pins, key)
+        except Unfit as error:
+            # A state outlives its runs, so the advice for other values would delete data.
+            raise Unfit(str(error).replace(REMEDY, REPLAY_REMEDY)) from None
         # Another app may declare only the fields that it needs.
         if self.is_remote or not (hint := hint_of(self.hint)).records:
             return value, None
@@ -47,7 +52,7 @@ class StateType:
             unknown = UnknownFields(value, payload.data, payload.metadata.get(NOTES_KEY, b""), hint)
         except (Problem, ValueError) as problem:
             raise Unfit(f"{self.what} does not fit its type hint: {problem}") from None
-        return value, unknown if unknown.owners else None
+        return value, unknown if unknown.owners or unknown.lost is not None else None
 
     def write(self, value: object, unknown: UnknownFields | None = None) -> pb.Payload:
         if not admits(self.hint, value, self.what):
@@ -58,6 +63,8 @@ class StateType:
                 self.validate(payload.data, is_loose)
             if unknown:
                 payload.data, payload.metadata[NOTES_KEY] = unknown.added_to(value, noted)
+                if not payload.metadata[NOTES_KEY]:
+                    del payload.metadata[NOTES_KEY]
         except Problem as problem:
             raise Unstorable(f"{self.what} cannot be stored: {problem}") from None
         return payload

@@ -1,5 +1,6 @@
 """Keeps the stored fields that the classes of this release lack, so that a state survives a rollback."""
 
+import contextlib
 from typing import Any, NamedTuple
 
 from ..values import from_json, to_json
@@ -7,10 +8,14 @@ from .gaps import Found, records_in
 from .hints import Hint
 from .records import Record
 from .removals import retired
+from .round_trip import losses
 from .shapes import MAPPINGS, PLAIN, SEQUENCES, Problem, spread
 from .writer import Writer, Written
 
-_REMEDY = "declare the field again, or change the instance in place. __retired_fields__ deletes the field from all keys"
+_RETIRING = "__retired_fields__ deletes the field from all keys"
+_REMEDY = f"declare the field again, or change the instance in place. {_RETIRING}"
+_LOSS_REMEDY = f"after a rollback, deploy the newer code again. {_RETIRING}"
+REPLAY_REMEDY = f"after a rollback, deploy the newer code again, or reset this call or run to its first task. {_RETIRING}"
 # By kind: the details that refer to other shapes.
 _LINKS: dict[str, tuple[int, ...]] = {
     **dict.fromkeys((*SEQUENCES, "key", "inexact"), (1,)),
@@ -26,7 +31,7 @@ def _unknown_keys(found: Found) -> list[str]:
     keys = [key for key in ignored if key not in record.derived and key not in retired(record.cls)]
     absent = [name for name in found.absent if name not in record.excluded]
     if keys and absent and all(map(found.has_default, absent)):
-        remedy = f"if the field was renamed, give it validation_alias={keys[0]!r}, and else list that name in __retired_fields__"
+        remedy = f"if the field was renamed, give it validation_alias={keys[0]!r}; {_LOSS_REMEDY}"
         raise Problem(f"takes its default, while the stored {keys[0]!r} is ignored; {remedy}", *found.path, absent[0])
     # A validator has made new fields of the former ones. If these stayed, it would later overwrite the new ones.
     return [] if absent else keys
@@ -48,6 +53,14 @@ class UnknownFields:
         self.notes: dict[str, Any] = from_json(noted) if noted and self.owners else {}
         # By the id of a stored mapping.
         self.positions: dict[int, dict[str, int]] = {}
+        self.text, self.noted = text, noted
+        self.unchanged = text
+        # A value that cannot be written as it is may still be read, or repaired by its call.
+        with contextlib.suppress(Problem):
+            self.unchanged = to_json(_Keeper(self, may_consume=False).split(value)[0])
+        located = {id(one.data): one for one in self.loaded.values()}
+        # The path of something that no write can keep.
+        self.lost = None if self.unchanged == text else next(losses(self.data, from_json(self.unchanged), hint, located), None)
 
     def shape_at(self, *path: Any) -> int:
         data, index = self.data, int(self.notes.get("root", PLAIN))
@@ -69,6 +82,10 @@ class UnknownFields:
     def added_to(self, value: object, noted: bytes) -> tuple[bytes, bytes]:
         """The data and the notes of the changed value. `noted` has its notes without these fields."""
         data, root = (writer := _Keeper(self)).split(value)
+        if self.lost is not None:
+            if to_json(data) == self.unchanged:
+                return self.text, self.noted
+            raise Problem(f"has stored data that this code would lose; {_LOSS_REMEDY}", *self.lost)
         new_classes = {cls for key, cls in writer.met.items() if key not in self.loaded}
         for key, (found, keys) in self.owners.items():
             if key not in writer.met and (found.record.cls in new_classes or not found.path):
@@ -78,8 +95,8 @@ class UnknownFields:
 
 
 class _Keeper(Writer):
-    def __init__(self, fields: UnknownFields) -> None:
-        super().__init__()
+    def __init__(self, fields: UnknownFields, may_consume: bool = True) -> None:
+        super().__init__(may_consume=may_consume)
         self.fields = fields
         self.met: dict[int, type] = {}
 

@@ -48,7 +48,9 @@ final class ObjectTests: XCTestCase {
         bench.work(a)
         bench.run(b).state.objectCall?.readVersion = "older"
         bench.work(b)
-        bench.complete(bench.take(c), .write(String(repeating: "x", count: ObjectState.objectStateByteCountMax)), .done)
+        let result = bench.complete(
+            bench.take(c), .write(String(repeating: "x", count: ObjectState.objectStateByteCountMax)), .done)
+        guard case .refused(.notFound) = result else { return XCTFail("the worker hears \(result)") }
         XCTAssertEqual([failureType(of: b), failureType(of: c)], ["Conflict", "BadState"])
         XCTAssertEqual(bench.log(), ["a"])
     }

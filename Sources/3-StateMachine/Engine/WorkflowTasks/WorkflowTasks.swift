@@ -312,6 +312,12 @@ package struct WorkflowTaskPart: RunPart {
         if run.isRunning ? !isExtended : run.successor.map({ $0.initiator != .workflow }) == true {
             run.updates.reject(unanswered: delivered, &change)
         }
+        // A worker that has started the call itself would give its result to the client.
+        if run.state.status == .failed,
+            case .completeWorkflowExecutionCommandAttributes? = request.commands.last?.attributes
+        {
+            return .refused(.notFound("the state was not stored, so the call has failed: read its history"))
+        }
         guard run.isRunning else { return .completed(next: nil, activities: []) }
         run.activities.didCompleteTask(change)
         let hasNews = run.flushBufferedEvents(change)

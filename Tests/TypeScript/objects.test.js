@@ -89,6 +89,21 @@ test("unknown fields follow their items, and a replacement without them stalls",
   );
 });
 
+test("without a schema, a replacement may drop entries, but no field of a newer initial state", async () => {
+  const older = { count: 0, owner: { name: "" }, stock: { apples: 0 }, tags: {} };
+  const newer = { ...older, tier: "gold", owner: { name: "", city: "Rome" } };
+  const fill = (ctx) => Object.assign(ctx.state, { stock: { apples: 1, pears: 2 }, tags: { red: 1 } });
+  const first = await call(pack(), newer, fill);
+  const second = await call(first.written, older, (ctx) => ctx.state.count++);
+  for (const { written } of [first, second]) {
+    const replace = (fields) => call(written, older, (ctx) => (ctx.state = { ...older, ...fields }));
+    await rejects(replace({ owner: newer.owner }), /would lose the unknown field value.tier/);
+    await rejects(replace({ tier: "gold" }), /would lose the unknown field value.owner.city/);
+    equal((await replace(newer)).state, newer);
+    equal((await call(written, older, (ctx) => delete ctx.state.tier)).state.tier, undefined);
+  }
+});
+
 test("a state from before clear can be read, but not changed", async () => {
   equal((await call(pack({ n: 1 }), { n: 0 }, ({ state, clear }) => clear() ?? state.n)).result, 1);
   await rejects(

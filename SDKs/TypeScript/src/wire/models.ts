@@ -13,7 +13,11 @@ export interface Loaded {
   value: unknown;
   /** Where defaults and the schema have added or dropped fields. Paths begin with "value". */
   gaps: Gap[];
+  /** Without a schema, the unknown fields. They remain in the value. */
+  unknown?: UnknownFields[];
 }
+
+type UnknownFields = Pick<Gap, "path" | "dropped">;
 
 function fieldOf(holder: unknown, key: string | number): unknown {
   return Object.hasOwn(Object(holder), key) ? (holder as Entries)[key] : undefined;
@@ -44,10 +48,22 @@ function declaredPaths(value: unknown, defaults: unknown, path: Path = [], found
 }
 
 /** The stored fields that have lost their defaults. */
-function retiredKeys({ path: [, ...path], input }: Gap, defaults: unknown, declared: Path[] = []): string[] {
+function retiredKeys(
+  { path: [, ...path], input }: Pick<Gap, "path" | "input">,
+  defaults: unknown,
+  declared: Path[] = [],
+): string[] {
   const listed = declared.filter((one) => isDeepStrictEqual(one.slice(0, -1), path)).map((one) => one.at(-1));
   const known = valueAt(defaults, path);
   return Object.keys(input).filter((key) => fieldOf(known, key) === undefined && (!listed.length || listed.includes(key)));
+}
+
+/** The fields that only the initial state of other code has. A record that begins empty counts as a dictionary. */
+function unknownFields(input: unknown, defaults: unknown, declared?: Path[], path: Path = ["value"]): UnknownFields[] {
+  const known = valueAt({ value: defaults }, path);
+  if (!isRecord(input) || !isRecord(known) || !Object.keys(known).length) return [];
+  const inner = Object.keys(known).flatMap((key) => unknownFields(fieldOf(input, key), defaults, declared, [...path, key]));
+  return [{ path, dropped: retiredKeys({ path, input }, defaults, declared) }, ...inner];
 }
 
 /** The first path at which two values differ. `mayLack` excuses a field that only one of them has. */
@@ -93,8 +109,8 @@ function objectsIn(value: unknown): Set<unknown> {
 }
 
 /** Returns what finds an unknown field whose object has been replaced without it. It may or may not belong to the new one. */
-export function watchUnknown({ value, gaps }: Loaded): ((changed: unknown) => Path | undefined) | undefined {
-  const owners = gaps.filter((gap) => gap.dropped.length).map((gap) => ({ ...gap, owner: valueAt({ value }, gap.path) }));
+export function watchUnknown({ value, gaps, unknown = gaps }: Loaded): ((changed: unknown) => Path | undefined) | undefined {
+  const owners = unknown.filter((gap) => gap.dropped.length).map((gap) => ({ ...gap, owner: valueAt({ value }, gap.path) }));
   if (!owners.length) return undefined;
   const before = objectsIn(value);
   return (changed) => {
@@ -141,7 +157,8 @@ export class Model {
     const defaults = this.defaults();
     const given = stored ? STRICT.take(stored) : defaults;
     let missing = missingPaths(given, defaults);
-    if (!missing.length && !this.schema) return { value: given, gaps: [] };
+    const unknown = this.schema ? undefined : unknownFields(given, defaults, notesOf(stored).declared);
+    if (!missing.length && !this.schema) return { value: given, gaps: [], unknown };
     if (stored && missing.length) {
       const { removed = [] } = notesOf(stored);
       // A schema that derives a field from an older one must not find the default in its place.
@@ -157,7 +174,7 @@ export class Model {
     for (const gap of stored ? gaps : []) {
       this.checkRename(gap, this.schema ? gap.dropped : retiredKeys(gap, defaults, notesOf(stored).declared));
     }
-    return { value: result.value, gaps };
+    return { value: result.value, gaps, unknown };
   }
 
   /** A default in the place of a renamed field would be a wrong value. A schema may have moved the right one there. */
@@ -184,6 +201,12 @@ export class Model {
     const [packed, defaults] = [this.put(value), this.defaults()];
     const paths = missingPaths(value, defaults, [], earlier);
     const declared = this.schema ? [] : declaredPaths(value, defaults);
+    // Otherwise the next call would take unknown fields for entries.
+    if (former && declared.length) {
+      for (const { path, dropped } of unknownFields(STRICT.take(former), defaults, notesOf(former).declared)) {
+        for (const key of dropped) if (valueAt({ value }, [...path, key]) !== undefined) declared.push([...path.slice(1), key]);
+      }
+    }
     if (!paths.length && !declared.length) return packed;
     return withNotes(packed, { removed: [...new Map(paths.map((path) => [pathText(path), path])).values()], declared });
   }

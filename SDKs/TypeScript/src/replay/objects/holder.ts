@@ -117,12 +117,12 @@ export class Holder {
   }
 
   private checkLosses(): void {
-    const { what } = this.served.model;
+    const { what, schema } = this.served.model;
     const lost = this.findLostField?.(this.state);
     if (lost) {
       this.run.refuse(
         `${what} would lose the unknown field ${pathText(lost)}, because the method replaces its object: ` +
-          "change that in place, spread it into the new one, or declare the field in the schema",
+          `change that in place, spread it into the new one, or declare the field in the ${schema ? "schema" : "initial state"}`,
       );
     }
     if (this.cleared.some(([former, snapshot]) => former !== this.state && !isSame(snapshot, this.current(former)))) {

@@ -270,20 +270,26 @@ test("code that has got the cancellation from one call can undo another", async 
   equal(await play(body, "cancel", "0 Completed", "1 Completed"), "a,b Canceled");
 });
 
-test("a deploy may change the arguments of a recorded call, but not put another in its place", async () => {
-  const run = new OneRun();
-  const deploy = (body) => advance(run, callerOf(body));
-  await deploy((ctx) => pay(ctx, "a"));
-  run.add("childWorkflowExecutionCompleted", { initiatedEventId: callsOf(run)[0].id, result: pack(1) });
-  await rejects(
-    deploy((ctx) => ctx.child(add.of("a"), 2).then(() => pay(ctx, "a"))),
-    /now makes later/,
-  );
-  await rejects(
-    deploy((ctx) => ctx.child(add.of("a").options({ id: "fee" }), 1)),
-    /now has another id/,
-  );
-  equal((await deploy((ctx) => ctx.child(add.of("a"), 2))).result, 1);
+test("a recorded call stalls in any app if it gets other arguments or another id", async () => {
+  for (const strict of [true, false]) {
+    for (const target of [add.of("a"), add.of("a").options({ id: "pay" })]) {
+      const run = new OneRun();
+      const deploy = (fn, ...amounts) => {
+        const app = new App("queue", { strict });
+        app.function("main", async (ctx) => {
+          for (const cents of amounts) await ctx.child(fn, cents);
+        });
+        return advance(run, app);
+      };
+      await deploy(target, 1, 2);
+      run.add("childWorkflowExecutionCompleted", { initiatedEventId: callsOf(run)[0].id });
+      await rejects(deploy(target, 2), /other arguments/);
+      await rejects(deploy(target, 2, 1), /other arguments/);
+      await rejects(deploy(target.options({ id: "fee" }), 1), /another id/);
+      await deploy(target, 1, 2);
+      equal(callsOf(run).length, 2);
+    }
+  }
 });
 
 test("keys and ids that would not stay distinct are refused", () => {

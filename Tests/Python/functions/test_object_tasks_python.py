@@ -24,8 +24,8 @@ class Cart:
 
 
 class Shop:
-    def __init__(self, address):
-        self.address, self.app = address, raftoral.App(uuid.uuid4().hex)
+    def __init__(self, address, is_strict=False):
+        self.address, self.app = address, raftoral.App(uuid.uuid4().hex, strict=is_strict)
         self.carts = self.app.object(self.app.queue, Cart)
 
         @self.carts.method
@@ -151,22 +151,25 @@ def test_a_change_of_a_cleared_state_stalls(shop, caplog):
     assert shop.run(work) == "running"
 
 
-def test_a_new_call_stalls_if_it_would_join_one_whose_arguments_a_deploy_has_changed(shop, caplog):
-    first, waiting = ["tea"], []
+@pytest.mark.parametrize("is_strict", [False, True])
+@pytest.mark.parametrize("options", [{}, {"id": "chosen"}])
+def test_a_call_stalls_if_a_deploy_gives_it_the_record_of_another(address, caplog, is_strict, options):
+    shop, items, waiting = Shop(address, is_strict), ["tea", "milk"], []
 
     @shop.app.function
     async def fill(ctx):
-        await ctx.child(shop.put, first[0])
-        waiting.append(True)
-        await ctx.receive("go")
-        return await ctx.child(shop.put, "tea")
+        for item in items.copy():
+            await ctx.child(shop.put.options(**options), item)
+            waiting.append(True)
+            await ctx.receive("go")
 
     async def work():
         run = await fill.start()
         await until(lambda: waiting)
-        first[0] = "milk"
+        items.remove("tea")
         await run.signal("go")
-        await until(lambda: "gives its arguments to" in caplog.text)
+        while "other arguments or another id" not in caplog.text:
+            assert await run.status() == "running"
         return (await shop.carts.read("ada")).items
 
     assert shop.run(work, cache=0) == ["tea"]

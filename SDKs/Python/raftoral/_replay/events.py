@@ -227,7 +227,7 @@ def _signal_failed(run: Run, event: pb.SignalExternalWorkflowExecutionFailedEven
 
 @_on("start_child_workflow_execution_initiated")
 def _child_begun(run: Run, event: pb.StartChildWorkflowExecutionInitiatedEventAttributes, event_id: int) -> None:
-    match(run, event.control, event_id).note_record(event.workflow_id)
+    match(run, event.control, event_id).note_record(event.workflow_id, event.header)
 
 
 @_on("child_workflow_execution_started")

@@ -215,7 +215,7 @@ class Child(Operation):
         """The id without its generated part, which follows the occurrence."""
         return workflow_id.removesuffix(self.run.key(self.id))
 
-    def note_record(self, workflow_id: str) -> None:
+    def note_record(self, workflow_id: str, header: pb.Header) -> None:
         self.workflow_id = workflow_id
 
     def note_start(self, run_id: str) -> None:

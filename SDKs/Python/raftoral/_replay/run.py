@@ -126,11 +126,6 @@ class Run(RunState):
     def pin_event_ids(self) -> dict[str, int]:
         return {}
 
-    @functools.cached_property
-    def call_event_ids(self) -> dict[str, int]:
-        """By the workflow ids of the recorded calls of objects."""
-        return {}
-
     def start(self, started: pb.WorkflowExecutionStartedEventAttributes, make_context: Callable[["Run"], object]) -> None:
         self.original_id, self.queue = started.original_execution_run_id, started.task_queue.name
         self.first_run_id = self.original_id

@@ -149,7 +149,7 @@ const HANDLERS: Handlers = {
   },
 
   startChildWorkflowExecutionInitiated(run, event, id) {
-    match<Child>(run, event.control, id).noteRecord(event.workflowId);
+    match<Child>(run, event.control, id).noteRecord(event.workflowId, event.header);
   },
   childWorkflowExecutionStarted(run, event) {
     const child = run.recorded.get(event.initiatedEventId) as Child | undefined;

@@ -6,7 +6,13 @@ import type { StepOptions } from "../options";
 import type { StepBody } from "../types";
 import { duration, lengthOf, milliseconds } from "../wire/durations";
 import type { Init } from "../wire/protobuf";
-import { type Command, CommandType, type Payloads, type ScheduleActivityTaskCommandAttributes } from "../wire/schema";
+import {
+  type Command,
+  CommandType,
+  type Header,
+  type Payloads,
+  type ScheduleActivityTaskCommandAttributes,
+} from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { bytesOf, labelled } from "../wire/values";
 import type { Cancellation } from "./cancellations";
@@ -152,7 +158,7 @@ export class Child extends Operation {
   isAwaited = true;
   isStarted = false;
 
-  noteRecord(workflowId: string): void {
+  noteRecord(workflowId: string, _header: Header): void {
     this.workflowId = workflowId;
   }
 

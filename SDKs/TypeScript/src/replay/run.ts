@@ -37,8 +37,6 @@ export class Run extends RunState {
   holder?: Holder;
   /** The objects whose keys it or a waiting ancestor holds. */
   heldKeys?: string[];
-  /** The ids of recorded calls for which today's code derives others, with their events. */
-  takenCallIds?: Map<string, number>;
   private stateMarker?: Init<api.Command>;
   private maps?: MapState;
   /** The id by which its parent knows it, also after a reset. */

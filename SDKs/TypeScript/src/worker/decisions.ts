@@ -144,7 +144,6 @@ export class Decisions {
       resultByteCount += expected;
       byteCount += operation.inputByteCount;
       if (operation instanceof Step) this.reserve(operation);
-      else if (operation instanceof Call) operation.checkId();
       if (!hasObjects && (operation instanceof Call || operation instanceof Read)) this.calling = operation;
       if (!canPause && operation instanceof Activity && (operation.isBound || operation.choosesPause)) this.pausing = operation;
       const isShown = operation instanceof Wait && run.rules.format > 1;

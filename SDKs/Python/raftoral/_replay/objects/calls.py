@@ -7,6 +7,7 @@ from typing import Any
 from ..._errors import RunFailed
 from ..._wire import schema as pb
 from ..._wire import values
+from ..._wire.codec import KEYS_HEADER
 from ..._wire.failures import ending, error_of
 from ..._wire.messages import command, duration
 from ..._wire.object_ids import Callee
@@ -34,6 +35,7 @@ class ObjectCall(Child):
         self.callee, self.command, self.has_derived_id = callee, start, has_derived_id
         attributes = start.start_child_workflow_execution_command_attributes
         self.workflow_id = attributes.workflow_id
+        self.keys = values.take(attributes.header.fields[KEYS_HEADER])
         self.is_awaited = attributes.parent_close_policy != pb.PARENT_CLOSE_POLICY_ABANDON
         # The cancelled tasks that wait for it, from the innermost, with their `cancelling()` after the first request.
         self.levels: dict[Task, int] = {}
@@ -41,15 +43,10 @@ class ObjectCall(Child):
     def chosen_id(self, workflow_id: str) -> str:
         return "" if self.has_derived_id else workflow_id
 
-    def note_record(self, workflow_id: str) -> None:
-        super().note_record(workflow_id)
-        self.run.call_event_ids[workflow_id] = self.event_id
-
-    def write(self, completion: pb.RespondWorkflowTaskCompletedRequest) -> None:
-        """After a deploy, a new call may derive the id of a recorded one. Joining that could lose a call, and another id double one."""
-        if self.has_derived_id and (event_id := self.run.call_event_ids.get(self.workflow_id)):
-            self.run.stall(changed(event_id, f"a call of '{self.callee.object_id}'", f"gives its arguments to {self.id}"))
-        super().write(completion)
+    def note_record(self, workflow_id: str, header: pb.Header) -> None:
+        """With other arguments it may be another call, which would never act. Its keys derive from them, and from a chosen id."""
+        if values.take(header.fields[KEYS_HEADER]) != self.keys:
+            raise changed(self.event_id, f"the call '{workflow_id}'", "now gives it other arguments or another id")
 
     def note_cancelled_waiter(self, task: Task, level: int, is_by_scope: bool) -> None:
         self.levels[task] = min(level, self.levels.get(task, level))

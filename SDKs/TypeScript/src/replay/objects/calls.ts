@@ -1,14 +1,15 @@
 // The operations by which a run calls and reads objects.
 
 import { RunFailed } from "../../errors";
+import { KEYS_HEADER } from "../../wire/codec";
 import { milliseconds } from "../../wire/durations";
 import { ending, errorOf } from "../../wire/failures";
 import type { Model } from "../../wire/models";
 import { DELAY_HEADER, FORMAT_HEADER } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
 import { type Notes, notesOf, STRICT, withNotes } from "../../wire/rules";
-import { type Command, CommandType, ParentClosePolicy, type Payloads } from "../../wire/schema";
-import { put, sizeOf } from "../../wire/values";
+import { type Command, CommandType, type Header, ParentClosePolicy, type Payloads } from "../../wire/schema";
+import { put, sizeOf, take } from "../../wire/values";
 import type { Cancellation } from "../cancellations";
 import type { Callable } from "../host";
 import { digest, storable, uuid5 } from "../ids";
@@ -27,6 +28,7 @@ export function isCallable(fn: unknown): fn is Callable {
 export class PlannedCall {
   readonly name = `${this.purpose === "undo" ? "undo" : "child"} ${this.fn.name} ${this.fn.key}`;
   readonly input: Payloads;
+  keys = "";
 
   constructor(
     readonly run: Run,
@@ -46,7 +48,8 @@ export class PlannedCall {
     const header = run.headerFor(keys, isAwaited);
     header.fields[FORMAT_HEADER] = put(true);
     if (delay) header.fields[DELAY_HEADER] = put(Math.min(Math.max(Math.ceil(milliseconds(delay)), 0), Number.MAX_SAFE_INTEGER));
-    const fields = fn.callFields(id ?? uuid5(run.originalId, keys), input);
+    this.keys = uuid5(run.originalId, keys);
+    const fields = fn.callFields(id ?? this.keys, input);
     const parentClosePolicy = isAwaited ? ParentClosePolicy.TERMINATE : ParentClosePolicy.ABANDON;
     return {
       commandType: CommandType.START_CHILD_WORKFLOW_EXECUTION,
@@ -80,21 +83,10 @@ export class Call extends Child {
     this.workflowId = command?.startChildWorkflowExecutionCommandAttributes?.workflowId ?? "";
   }
 
-  /** Changed code may give a recorded call other arguments, and so derive another id. */
-  noteRecord(workflowId: string): void {
-    const { run } = this;
-    if (workflowId === this.workflowId) return;
-    if (this.plan.fn.chosen.id) throw differs(run, this.eventId, `records the call '${workflowId}', but it now has another id`);
-    this.checkId();
-    run.takenCallIds ??= new Map();
-    run.takenCallIds.set(workflowId, this.eventId);
-    super.noteRecord(workflowId);
-  }
-
-  /** If another call has taken the record of this id, one of them would be lost or would act twice. */
-  checkId(): void {
-    const eventId = this.run.takenCallIds?.get(this.workflowId);
-    if (eventId) throw differs(this.run, eventId, `records a call that the function now makes later, as ${this.id}`);
+  /** With other arguments it may be another call, which would never act. Its keys derive from them, and from a chosen id. */
+  noteRecord(workflowId: string, header: Header): void {
+    if (take(header.fields[KEYS_HEADER]) === this.plan.keys) return;
+    throw differs(this.run, this.eventId, `records the call '${workflowId}', but it now has other arguments or another id`);
   }
 
   cancel(cancellation?: Cancellation): void {

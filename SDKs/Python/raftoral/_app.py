@@ -48,6 +48,8 @@ def _target(client: Client) -> object:
 class Function(Declaration, Generic[P, R_co]):
     """A durable function, as `App.function` returns it."""
 
+    _app: "App"
+
     def __repr__(self) -> str:
         return f"<Function {self.name} of {self._queue!r}>"
 

@@ -229,7 +229,15 @@ def test_a_call_that_compensates_forbids_a_repair(bank):
     bank.work()
     bank.decide(GIVE_UP)
     assert "saga has compensated" in bank.plan("caller", allows_repeats=True).obstacle
-    assert "saga has compensated" in bank.plan("caller", event_id=4).obstacle
+    assert "saga has compensated" in bank.plan("caller", event_id=4, allows_repeats=True).obstacle
+
+
+def test_a_preview_lists_more_than_three_risks(bank):
+    calls = [ObjectPlayer(bank.channel, f"Class{number}", bank.namespace).call_request("ada", "add", 1) for number in range(5)]
+    bank.caller.start()
+    commands = [command("start_child_workflow_execution", **call) for call in calls]
+    bank.caller.complete(bank.caller.task(), *commands, sdk_metadata={"sdk_name": "raftoral-python", "lang_used_flags": [2]})
+    assert bank.reset("caller", "--to", "first-task", succeeds=False).count("acts a second time") == 5
 
 
 def test_a_batch_job_carries_the_consent(bank):

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngine
 import RaftoralMessages
 
@@ -128,6 +129,10 @@ struct CopyPlanner {
 
     /// - Parameter undoers: the names of completed compensations, by the ids of their steps.
     private func add(_ steps: RunSteps, _ undoers: [String: String], to plan: inout RepairPlan) {
+        let compensatedKeys = Set(
+            steps.all.filter { $0.isUndoingCall && $0.outcome == .completed }.compactMap {
+                ObjectID.text(ofCall: $0.key)
+            })
         // The step of `ctx.now()` has no effect.
         for step in steps.all + steps.paused
         where !step.isCompensation && !step.wasRefused && !(step.isOfFunction && step.name == "now") {
@@ -141,8 +146,10 @@ struct CopyPlanner {
                 plan.add(.undone, RepeatedStep(kind: "step", name: "\(step.name) (by \(undoer))", count: 1))
             } else if step.kind != .cancellation, step.kind != .child || step.outcome == .completed {
                 let kind = step.kind == .activity ? "step" : step.kind == .child ? "child" : step.kind.rawValue
-                plan.add(
-                    .forgotten, RepeatedStep(kind: kind, name: step.name, outcome: step.outcome.rawValue, count: 1))
+                // No history says which call of a key a compensation is for.
+                let isAnswered = step.isCall && compensatedKeys.contains(ObjectID.text(ofCall: step.key) ?? "")
+                let name = step.name + (isAnswered ? " (a compensation has called its key)" : "")
+                plan.add(.forgotten, RepeatedStep(kind: kind, name: name, outcome: step.outcome.rawValue, count: 1))
             }
         }
         for signal in steps.timeline.signals {

@@ -156,6 +156,9 @@ struct RepairPlanner {
             $0.isCompensation && $0.taskID <= eventID && $0.outcome != .completed
         }
         plan.doubt(.notUndone, notice, hasConsent: continues && !steps.pauses)
+        if !continues, steps.all.contains(where: { $0.isUndoingCall && $0.outcome == .completed && point.drops($0) }) {
+            plan.refuse("\(notice) It would join the calls that were undone: start the function with a new id instead.")
+        }
     }
 
     /// What holds for a repair and a reset alike.

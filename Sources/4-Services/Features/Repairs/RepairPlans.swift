@@ -55,6 +55,10 @@ extension RepairPlan {
 
     mutating func add(risks new: [String], against conditions: [String]) {
         Self.add(new, to: &risks)
+        // Many risks of one kind must not hide the only one of another.
+        if let first = new.first, !risks.contains(first), !conditions.allSatisfy(brokenConditions.contains) {
+            risks.append(first)
+        }
         Self.add(conditions, to: &brokenConditions)
         needsRepeats = obstacle.isEmpty && !risks.isEmpty
     }

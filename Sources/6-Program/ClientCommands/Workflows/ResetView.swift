@@ -55,7 +55,9 @@ struct ResetView: Encodable {
         guard obstacle == nil || !risks.isEmpty else { return [] }
         var lines = ["\(workflowID), run \(runUUID): \(summary)"] + changes.flatMap(\.lines)
         lines.append("Completed steps that are kept: \(keptStepCount)")
-        return lines + warnings.map { "▲ \($0)" }
+        // The obstacle has only the first risks.
+        let further = risks.filter { needsRepeats && obstacle?.contains($0) == false }
+        return lines + (further + warnings).map { "▲ \($0)" }
     }
 }
 

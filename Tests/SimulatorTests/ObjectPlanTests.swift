@@ -13,6 +13,14 @@ final class ObjectPlanTests: XCTestCase {
         }
     }
 
+    func testASplitEndsAlthoughItsLeaderIsCutOffFromThatOfTheMembership() {
+        var options = SimulationOptions(seed: 960_060)
+        options.drawPlan(features: [.objects])
+        XCTAssertEqual(options.plan?.has("cutLink"), true)
+        XCTAssertEqual(options.plan?.has("split"), true)
+        XCTAssertNil(simulate(options).violation)
+    }
+
     func testObjectsLeaveTheOtherStepsOfAPlanAlone() {
         var plan = Planner.plan(seed: 1, features: [.children, .faults, .objects])
         XCTAssertTrue(plan.hasObjects)

@@ -88,6 +88,13 @@ final class SplitKeeper {
         advance(now: now)
         let (plan, split) = (state.plan(from: group.id), group.machine.split)
         if !isInCharge || preparation?.plan != plan { preparation = nil }
+        // Only group 0 can end the pause. If just this node's link to its leader is broken, another replica hears the decision.
+        if isInCharge, split?.phase == .frozen, membershipGroup.leader == .none, let frozen,
+            now >= max(frozen.since, local.leadingSince) + .milliseconds(2 * Self.frozenMillisecondsMax),
+            let successor = group.successor()
+        {
+            group.core.transferLeadership(to: successor)
+        }
         guard isInCharge, split?.phase != .frozen, local.servesOwnGroup else { return }
         publish()
         guard let plan else { return }

@@ -117,6 +117,21 @@ def test_an_unknown_field_that_cannot_be_kept_stalls_only_a_writing_call(form):
         assert json.loads(call(cls, given, count).data)["count"] == 1
 
 
+@pytest.mark.parametrize(("wide", "narrow", "lossy", "exact"), [
+    (Decimal, float, Decimal("1.123456789012345678901"), Decimal("1.10")),
+    (list[int], set[int], [3, 1, 3], [3, 1]),
+    (dict[str, list[int]], dict[str, list[float]], {"a": [2**60 + 1]}, {"a": [2]}),
+])
+def test_a_narrower_type_never_changes_a_stored_value(wide, narrow, lossy, exact):
+    def count(cart):
+        cart.count += 1
+
+    new, old = (model("Cart", count=(int, 0), held=(kind | None, None)) for kind in (wide, narrow))
+    assert json.loads(call(old, stored(new(held=exact)), count).data)["count"] == 1
+    with pytest.raises(raftoral.UsageError, match="held.* would lose"):
+        call(old, stored(new(held=lossy)), count)
+
+
 def test_a_call_that_a_rollback_stalls_gets_the_harmless_advice_first():
     replay = SimpleNamespace(is_replaying=True, pinned=lambda key: None)
     with pytest.raises(raftoral.UsageError, match="dropped; after a rollback, deploy the newer code again, or reset.*deletes"):

@@ -1,73 +1,108 @@
-"""Objects with all that a move must keep: idle states, used ids, a holder, 30 waiters, a parent, a joiner and a delayed call."""
+"""Clients that never rest, and a worker with a ledger of its effects. Both can be switched between two servers."""
 
-import json
+import asyncio
+import collections
+import concurrent.futures
+import itertools
+import threading
+from datetime import timedelta
 
-import grpc
-import pytest
+from temporalio import activity, workflow
+from temporalio.client import Client
+from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
-from migration.export_sides import Side
-from support.nodes import wait_for
-from support.object_player import ObjectPlayer, call_id, input_of
-from support.temporal_player import LONG, command
+from support.nodes import PATIENCE, wait_for
+from support.temporal_player import Refusal, payloads
 
-IDLE = {"a/b%": 1, "é": 2, "c": 3, "d": 4, "e": 5}
-CALLERS = ("parent", "joiner")
-WAITER_COUNT = 30
-# The states, the holder, the waiters, the delayed call and the callers.
-HELD_COUNT = len(IDLE) + 1 + 1 + WAITER_COUNT + 1 + len(CALLERS)
-
-
-class Bank(Side):
-    @property
-    def accounts(self):
-        return ObjectPlayer(self.node.channel, "Account", self.namespace)
-
-    def call_from(self, caller, key, amount, name):
-        self[caller].run(command("start_child_workflow_execution", **self.accounts.call_request(key, "add", amount, id=name)))
-
-    def fill(self):
-        """Returns what `finish` compares."""
-        accounts = self.accounts
-        for key, value in (IDLE | {"ada": 1000}).items():
-            accounts.send(key, "add", value, id="paid")
-            accounts.work()
-        accounts.send("ada", "add", 0, id="holder")
-        accounts.complete(accounts.task())
-        accounts.send("ada", "add", 0, id="delayed", workflow_start_delay=LONG)
-        for amount in range(1, WAITER_COUNT):
-            accounts.send("ada", "add", amount)
-        for caller in CALLERS:
-            self.call_from(caller, "ada", WAITER_COUNT, "shared")
-            self[caller].history("child_workflow_execution_started")
-        wait_for("the last waiter", lambda: accounts.ask("DescribeObject", key="ada").waiter_count == WAITER_COUNT)
-        return self.described()
-
-    def described(self):
-        return [self.accounts.ask("DescribeObject", key=key) for key in (*IDLE, "ada")]
-
-    def finish(self, described):
-        accounts = self.accounts
-        assert self.described() == described
-        for key in (*IDLE, "ada"):
-            assert not accounts.call("StartWorkflowExecution", **accounts.call_request(key, "add", 1, id="paid")).started
-        accounts.send("ada", "add", WAITER_COUNT + 1)
-        accounts.signal(workflow_execution={"workflow_id": call_id("Account", "ada", "holder")})
-        for amount in range(WAITER_COUNT + 2):
-            task = accounts.task()
-            assert (input_of(task), accounts.work(task)) == (["add", amount], 1000 + sum(range(amount + 1)))
-        assert {key: accounts.read(key) for key in accounts.keys(page_size=100)} == IDLE | {"ada": 1496}
-        for caller in CALLERS:
-            events = self[caller].history("child_workflow_execution_completed").history.events
-            results = [one for event in events for one in event.child_workflow_execution_completed_event_attributes.result.payloads]
-            assert [json.loads(one.data) for one in results] == [1465]
-        delayed = accounts.describe(workflow_id=call_id("Account", "ada", "delayed")).workflow_execution_info
-        assert (delayed.history_length, delayed.HasField("close_time")) == (1, False)
+ACCOUNTS = [f"account-{number}" for number in range(5)]
 
 
-def assert_unavailable(objects, *keys):
-    for key in keys:
-        assert objects.attempt("StartWorkflowExecution", **objects.call_request(key, "add", 1)).code == grpc.StatusCode.UNAVAILABLE
-        for method in ("ReadObject", "DeleteObject"):
-            with pytest.raises(grpc.RpcError) as caught:
-                objects.ask(method, key=key)
-            assert caught.value.code() == grpc.StatusCode.UNAVAILABLE
+@workflow.defn
+class Payment:
+    @workflow.run
+    async def run(self, name: str):
+        await workflow.execute_activity("book", name, start_to_close_timeout=timedelta(seconds=20))
+
+
+@workflow.defn
+class Account:
+    def __init__(self):
+        self.deposits = []
+
+    @workflow.signal
+    def deposit(self, name: str):
+        self.deposits.append(name)
+
+    @workflow.run
+    async def run(self):
+        while True:
+            await workflow.wait_condition(lambda: bool(self.deposits))
+            await Payment().run(self.deposits.pop(0))
+
+
+def start_request(player, kind, request_id, **fields):
+    options = {"task_queue": {"name": "bank"}, "workflow_task_timeout": {"seconds": 10}, "request_id": request_id}
+    return player.start_request(workflow_type={"name": kind}, **options, **fields)
+
+
+def pay(side, name):
+    """A repetition has the same request id, as that of an SDK."""
+    return side(name).attempt("StartWorkflowExecution", **start_request(side(name), "Payment", name, input=payloads(name)))
+
+
+def deposit(side, name):
+    player = side(ACCOUNTS[sum(name.encode()) % len(ACCOUNTS)])
+    fields = start_request(player, "Account", name, signal_name="deposit", signal_input=payloads(name))
+    return player.attempt("SignalWithStartWorkflowExecution", **fields)
+
+
+class Bank:
+    """A side is `Move.there` or `Move.here`."""
+
+    def __init__(self, side, address):
+        self.ledger, self.acknowledged, self.worker = collections.Counter(), [], None
+        self.loop, self.is_over, self.calling = asyncio.new_event_loop(), threading.Event(), threading.Lock()
+        threading.Thread(target=self.loop.run_forever, daemon=True).start()
+        self.switch(side, address)
+        self.clients = concurrent.futures.ThreadPoolExecutor(1).submit(self._keep_calling)
+
+    @activity.defn
+    async def book(self, name: str):
+        self.ledger[name] += 1
+
+    def _keep_calling(self):
+        for number, call in enumerate(itertools.cycle([pay, deposit])):
+            outcome = None
+            while outcome is None or isinstance(outcome, Refusal):
+                if self.is_over.wait(0.1):
+                    return
+                with self.calling:
+                    outcome = call(self.side, name := f"{call.__name__}-{number}")
+            self.acknowledged.append(name)
+
+    async def _work_for(self, address):
+        if self.worker:
+            await self.worker.shutdown()
+        if address:
+            self.worker = Worker(
+                await Client.connect(address, namespace=self.side().namespace), task_queue="bank", workflows=[Payment, Account],
+                activities=[self.book], workflow_runner=UnsandboxedWorkflowRunner(), graceful_shutdown_timeout=timedelta(seconds=20))
+            self.running = asyncio.ensure_future(self.worker.run())
+
+    def switch(self, side, address):
+        with self.calling:
+            self.side = side
+        asyncio.run_coroutine_threadsafe(self._work_for(address), self.loop).result(PATIENCE)
+        self.address = address
+
+    def wait_for_work(self):
+        count = len(self.acknowledged) + 10
+        wait_for("further calls have acted", lambda: len(self.acknowledged) >= count and set(self.acknowledged[:count]) <= set(self.ledger))
+
+    def stop_clients(self):
+        self.is_over.set()
+        self.clients.result()
+
+    def close(self):
+        self.stop_clients()
+        self.switch(self.side, None)

@@ -8,7 +8,7 @@ import grpc
 import pytest
 
 from backups.folder_archive import ARCHIVE, archive
-from migration.busy_bank import HELD_COUNT, IDLE, Bank, assert_unavailable
+from migration.busy_keys import HELD_COUNT, IDLE, Bank, assert_unavailable
 from migration.export_sides import counts
 from sharding.groups import Groups, answered
 from support.commands import succeed

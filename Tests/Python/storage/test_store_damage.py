@@ -8,7 +8,7 @@ from contextlib import closing
 
 import grpc
 
-from migration.busy_bank import Bank, assert_unavailable
+from migration.busy_keys import Bank, assert_unavailable
 from migration.export_sides import END
 from storage.checksums import PAGE, crc32c
 from storage.data_files import data, stop

@@ -5,6 +5,7 @@ import collections
 import json
 import os
 import random
+import threading
 import time
 from datetime import timedelta
 
@@ -105,10 +106,21 @@ def test_wrong_settings_are_refused(loaded, method, fields):
 attempts = collections.defaultdict(list)
 
 
+open_loads = []
+has_filled_limit = threading.Event()
+
+
 @activity.defn
 async def load() -> None:
     began, info = time.time(), activity.info()
-    await asyncio.sleep(random.uniform(0, 0.1))
+    open_loads.append(began)
+    # On a slow machine, short attempts would never fill the limit.
+    while len(open_loads) < 5 and not has_filled_limit.is_set() and time.time() < began + 1:
+        await asyncio.sleep(0.01)
+    if len(open_loads) >= 5:
+        has_filled_limit.set()
+    await asyncio.sleep(random.uniform(0.02, 0.1))
+    open_loads.remove(began)
     if time.time() < info.started_time.timestamp() + 2:
         attempts[info.priority.fairness_key].append((began, time.time()))
 

@@ -57,8 +57,10 @@ final class Examination {
     var hasFailed: Bool { cluster.checker.violation != nil || isStopped }
 
     func run() -> SimulationOutcome {
-        StableHash.scattersCalls = options.bugs.contains(.scattersCalls)
-        defer { StableHash.scattersCalls = false }
+        // Nodes on other threads of the process read this flag, so a simulation without the bug must not write it.
+        let scattersCalls = options.bugs.contains(.scattersCalls)
+        if scattersCalls { StableHash.scattersCalls = true }
+        defer { if scattersCalls { StableHash.scattersCalls = false } }
         let phases = [begin, work, checkLastingFaults, heal, settleApp, audit, auditObjects, checkArchive, checkNodes]
         for phase in phases where !hasFailed { phase() }
         return finish()

@@ -153,7 +153,7 @@ test("a deadline never overtakes a result that is on its way through a library",
     run.complete(run.openSteps()[0], "paid");
     if (pass === byTimer) run.signal("raftoral/wake");
     run.add("timerFired", { startedEventId: run.openTimers()[0].id });
-    if (pass !== byTicks) match(String((await deployed(new OneRun(run.events), body(pass))).stall), /await only its context/);
+    if (pass !== byTicks) match(String((await deployed(new OneRun(run.events), body(pass))).stall), /outside its context/);
     equal(await deployed(run, body(byTicks), { lease: "1s" }), { answer: ["paid"] });
   }
 });

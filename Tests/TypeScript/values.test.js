@@ -59,9 +59,15 @@ test("notes pass a codec that drops metadata", async () => {
   const packed = STRICT.pack([{ hidden: 5n }, 7], "it");
   await convert("Payloads", packed, codec, "encode");
   assert.doesNotMatch(Object.values(packed.payloads[0].metadata).join(), /hidden/);
-  assert.throws(() => STRICT.unpack(packed), /connect with the codec/);
+  assert.throws(() => STRICT.unpack(packed), /the codec that wrote it/);
   await convert("Payloads", packed, codec, "decode");
   assert.deepEqual(STRICT.unpackAll(packed), [{ hidden: 5n }, 7]);
+});
+
+test("a circular reference is refused with its path and its own remedy", () => {
+  const cart = { orders: [] };
+  cart.orders.push(cart);
+  assert.throws(() => FORMAT_2.pack([cart], "it"), /value.orders\[0\]: it is a circular reference. Replace/);
 });
 
 test("notes that do not fit their data are refused", () => {

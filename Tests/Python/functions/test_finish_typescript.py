@@ -56,7 +56,7 @@ def test_io_in_the_function_is_reported_only_after_the_decisions_are_stored(site
         lines(worker, run, "has slept")
         assert site.result("script", "") == ""
         assert run.id not in worker.err.text and not site.events(run, "workflow_execution_signaled")
-    assert "must await only its context" in site.stall(run).message and site.effects(run) == ["a"]
+    assert "awaits something outside its context" in site.stall(run).message and site.effects(run) == ["a"]
 
 
 def test_the_next_step_inherits_the_slot_and_the_run_takes_the_advice_of_the_response(site):

@@ -154,7 +154,7 @@ def test_a_failed_declaration_starts_nothing_and_is_repeated(site):
 
     with Proxy(site.address, hook) as proxy:
         caller = site.worker(address=proxy.address, connects=True, failures=1, starts=[["convert", "ada"]] * 20)
-        wait_for("the error", lambda: "nothing is started" in caller.out.text)
+        wait_for("the error", lambda: "nothing was started" in caller.out.text)
         assert proxy.methods.count("CreateRate") < 20
     assert keys(site) == ["ada"] * 20
     await_usage(site, "convert", 2, 18)

@@ -61,7 +61,7 @@ def peak(site):
 
 def await_lack_of_room(worker, run):
     """An item, a batch or the caller may notice it first."""
-    wait_for("a stall", lambda: "too near its limit for more results" in worker.err.text or run.status() != "running")
+    wait_for("a stall", lambda: "too close to the size limit" in worker.err.text or run.status() != "running")
     assert run.status() == "running"
 
 

@@ -78,6 +78,6 @@ def test_an_app_that_may_not_declare_its_schedule_says_so_unless_that_exists(sit
     log("@every 7h")
     site.answers["CreateSchedule"] = [grpc.StatusCode.PERMISSION_DENIED]
     assert "schedule" not in log("@every 7h")
-    assert "cannot declare the schedule" in (text := log("@every 8h")) and "role application" in text
+    assert "cannot create or update the schedule" in (text := log("@every 8h")) and "role application" in text
     site.answers["DescribeSchedule"] = [grpc.StatusCode.PERMISSION_DENIED]
     assert "cannot check the schedule" in log("@every 7h")

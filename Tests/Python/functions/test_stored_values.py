@@ -143,7 +143,7 @@ def test_the_log_of_losses_is_bounded(monkeypatch, caplog):
 def test_each_app_refuses_what_json_cannot_hold():
     (cycle := []).append((cycle,))
     secret = create_model("Key", key=pydantic.SecretStr)(key="a")
-    for value, words in ({"a": [Socket()]}, r"value\.a\[0\]"), (secret, r"value\.key.*secret"), (cycle, "contains itself"):
+    for value, words in ({"a": [Socket()]}, r"value\.a\[0\]"), (secret, r"value\.key.*secret"), (cycle, "circular.*an id"):
         with pytest.raises(Unstorable, match=words):
             stored(value, Any, FORMAT_2)
 

@@ -115,7 +115,8 @@ class Limits:
                 await setting.create(client)
             except CallError as error:
                 if error.code not in _CANNOT_CREATE:
-                    raise CallError(error.code, f"nothing is started, because {setting} is not declared: {error.message}") from None
+                    text = f"cannot create {setting} in the cluster ({error.message}), so nothing was started"
+                    raise CallError(error.code, f"{text}: fix that cause, and try again") from None
                 await self._require(client, settings, error)
                 break
         self.counts[client] = len(settings)
@@ -126,7 +127,7 @@ class Limits:
             if await setting.stored(client, limits) is None:
                 raise UsageError(
                     f"the cluster lacks {setting}, and this process cannot create it ({refusal}): call app.apply_limits() "
-                    "with the role operator, or use the role application and nodes that are all newer than 0.5.0"
+                    "with the role operator. Or give this process the role application, and upgrade all nodes beyond 0.5.0"
                 )
 
     async def _listed(self, client: Client) -> list[pb.RunningLimit]:
@@ -134,8 +135,9 @@ class Limits:
             return [usage.limit for usage in (await client.call(pb.ListLimits, pb.ListLimitsRequest())).limits]
         except CallError as error:
             problem = {
-                "UNIMPLEMENTED": "this server has none: use a Raftoral cluster, or remove them",
-                "PERMISSION_DENIED": "this process may not read them: give it the role application or reader",
+                "UNIMPLEMENTED": "this server does not support them: use a Raftoral cluster, or remove them from the code",
+                "PERMISSION_DENIED": "this process has no permission to read them from the cluster: "
+                "give it the role application, or the role operator if it calls app.apply_limits()",
             }.get(error.code)
             if not problem:
                 raise

@@ -64,7 +64,10 @@ class BoundMethod(Declaration, Generic[P, R_co]):
     def options(self, **options: Unpack[MethodOptions]) -> "BoundMethod[P, R_co]":
         """Returns the method with options: `add.of("ada").options(id="pay-7").call(5)`. An id acts once for its key."""
         if unfit := options.keys() - MethodOptions.__optional_keys__:
-            raise UsageError(f"the call of an object cannot have the option {min(unfit)}: it takes id, delay, timeout and attributes")
+            raise UsageError(
+                f"a method call has no option '{min(unfit)}': use only id, delay, timeout and attributes. "
+                "Set the options of steps, such as attempts, on the steps within the method"
+            )
         if absent := [name for name, value in options.items() if value is None]:
             raise UsageError(f"the option {absent[0]} of a call is None: give a value, or leave the option out")
         if "id" in options:

@@ -43,7 +43,10 @@ def _check(function: Target, id: str, when: str | timedelta) -> None:
     if id == f"{function._queue}/{function.name}":
         raise UsageError(f"the id {id!r} is reserved for the schedule that the function declares: choose another one")
     if not isinstance(when, str | timedelta):
-        raise UsageError(f"the times of the schedule {id!r} are {when!r:.100}: give a cron expression or a timedelta")
+        raise UsageError(
+            f"the argument `when` of the schedule {id!r} is {when!r:.100}: "
+            "pass a cron expression, or an interval such as timedelta(hours=1)"
+        )
     if ambiguity := ambiguity_of(function, str(when)):
         raise UsageError(ambiguity)
 

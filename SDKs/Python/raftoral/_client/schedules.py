@@ -51,7 +51,7 @@ async def _check_schedule(client: Client, schedule_id: str, declared: pb.Payload
         if error.code != "NOT_FOUND":
             log.warning("cannot check the schedule %s: %s. If it is new or changed, %s", schedule_id, error, _ROLE_REMEDY)
             return
-    log.error("cannot declare the schedule %s: %s", schedule_id, _ROLE_REMEDY)
+    log.error("cannot create or update the schedule %s: %s", schedule_id, _ROLE_REMEDY)
 
 
 async def _declare(client: Client, function: Target, when: str | timedelta) -> None:
@@ -114,7 +114,7 @@ class Declarations:
                     if self.is_detached:
                         log.error("the schedule of %s is refused: %s. Correct it, and serve the app again", function.name, error)
                     return None
-                log.warning("cannot declare the schedule of %s, and will retry: %s", function.name, error)
+                log.warning("cannot create or update the schedule of %s, and will retry: %s", function.name, error)
             await asyncio.sleep(_RETRY_SECONDS)
 
     async def wait(self, seconds: float) -> None:

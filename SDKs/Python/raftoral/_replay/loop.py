@@ -28,7 +28,7 @@ WAKE_REMEDY = (
     "Create locks and events within the function, or use shared ones only within a step. To wake a run, send it a signal"
 )
 _EXIT_REMEDY = "a function cannot exit its worker: raise Failed to end the run"
-IO_REMEDY = "a durable function runs again after a restart, so it must do no I/O itself: move this into a step"
+IO_REMEDY = "the function does I/O or waits outside its context (ctx), which cannot be replayed: move that code into a step"
 
 # The sagas and the update within which the code runs.
 scopes: contextvars.ContextVar[tuple[object, ...]] = contextvars.ContextVar("scopes", default=())

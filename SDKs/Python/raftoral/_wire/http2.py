@@ -192,7 +192,10 @@ class HTTP2Link(Connection):
                 start = end
         except (ValueError, struct.error, hpack.HPACKError) as error:
             self.error_code = self.error_code or PROTOCOL_ERROR
-            self.close(f"it does not speak HTTP/2 ({error}); check the port and the TLS settings")
+            self.close(
+                f"the server's response is not valid HTTP/2 ({error}): check that this is the gRPC port of a node, "
+                "that the TLS settings match, and that any proxy forwards HTTP/2"
+            )
         self.input = data[start:]
         if self.urgent or self.uploads:
             self.pump()
@@ -207,7 +210,7 @@ class HTTP2Link(Connection):
     def take_unusual(self, kind: int, flags: int, stream: int, body: bytes) -> _Ending | None:
         if self.partial:
             if kind != CONTINUATION or stream != self.partial[0] or len(self.partial[2]) > HEADER_BYTE_COUNT_MAX:
-                raise ValueError("a header block is broken or too long")
+                raise ValueError("its headers are malformed or too long")
             (_, first_flags, block), self.partial = self.partial, None
             return self.take_headers(stream, first_flags | flags & END_HEADERS, block + body)
         if kind > HEADERS:

@@ -19,7 +19,7 @@ from .stored.gaps import records_in
 from .stored.hints import ANY, Hint, hint_of
 from .stored.pins import Pin
 from .stored.results import call_hint
-from .stored.shapes import ATOMS, Problem, ValidatorBug
+from .stored.shapes import ATOMS, Problem, TooDeep, ValidatorBug
 from .values import NOTES_KEY, Parameters
 
 # The hint of a value whose reader names the type.
@@ -59,7 +59,7 @@ def _readable(source: Any, what: str) -> Hint:
             return hint
     except NameError as error:
         raise UsageError(f"the type hint of {what} is needed at run time, but {error}: import it in its module") from None
-    remedy = "use JSON's types, a dataclass or a model, and name its class" if values.HAS_PYDANTIC else "install pydantic"
+    remedy = "use a JSON type, a dataclass or a pydantic model, and name its class" if values.HAS_PYDANTIC else "install pydantic"
     for owner in hint.records if values.HAS_PYDANTIC else ():
         for name, field in owner.fields.items():
             if not owner.is_readable and not field.is_readable:
@@ -107,7 +107,8 @@ class Rules:
         try:
             stored = notes.write(value, declared, self.is_strict)
         except Problem as problem:
-            raise Unstorable(f"{what} cannot be stored: {problem}. Use JSON's types, a dataclass or a model") from None
+            remedy = problem.remedy if isinstance(problem, TooDeep) else values.JSON_REMEDY
+            raise Unstorable(f"{what} cannot be stored: {problem}. {remedy}") from None
         if stored.loss and self.is_strict:
             raise Unstorable(f"{what} cannot be stored in a strict app: {stored.loss}. {stored.loss.remedy}")
         if stored.loss:
@@ -170,7 +171,7 @@ class Rules:
         noted = b""
         if len(metadata) > 1:
             if values.SEALED_NOTES_KEY in metadata:
-                raise UsageError(f"{what} is encoded: connect with the codec that wrote it")
+                raise UsageError(f"cannot decode {what}: {values.CODEC_REMEDY}")
             noted = metadata.get(NOTES_KEY, b"")
         try:
             if not noted and (hint is Any or type(hint) is type and hint in values.JSON_TYPES):

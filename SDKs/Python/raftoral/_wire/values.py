@@ -29,11 +29,13 @@ PIN_MARKER = "raftoral/value"
 KEYWORDS_ENCODING = b"raftoral/keywords"
 _JSON_LABEL = pb.Payload(metadata={"encoding": b"json/plain"}).SerializeToString()
 JSON_TYPES = {int, float, str, bool, list, dict, type(None)}
+JSON_REMEDY = "Convert it to a JSON type, a dataclass or a pydantic model"
+CODEC_REMEDY = "pass the codec that wrote it as the option `codec` of connect or serve"
 
 
 def jsonable(value: object) -> Any:
     if not HAS_PYDANTIC:
-        raise TypeError(f"{type(value).__name__} is no type of JSON, and pydantic is not installed")
+        raise TypeError(f"{type(value).__name__} is not a JSON type, and pydantic is not installed")
     from pydantic_core import to_jsonable_python
 
     # An alias may hold for only one direction, whereas a name holds for both.
@@ -75,9 +77,7 @@ def to_json(value: object) -> bytes:
         # A lone surrogate becomes the escape that JSON has for it.
         return text.encode(errors="backslashreplace")
     except Exception as error:
-        raise Unstorable(
-            f"a value of the type {type(value).__name__} cannot be stored: {error}. Use JSON's types, a dataclass or a model"
-        ) from error
+        raise Unstorable(f"a value of the type {type(value).__name__} cannot be stored: {error}. {JSON_REMEDY}") from error
 
 
 def put(value: object, payload: pb.Payload) -> None:
@@ -137,9 +137,11 @@ def take(payload: pb.Payload, hint: Any = Any) -> Any:
         return payload.data
     if not encoding.startswith(b"json/"):
         if encoding == b"raftoral/reference":
-            name = payload.data[:200].decode(errors="replace")
-            raise UsageError(f"cannot read the large value {name}: check that all processes have the same store, and that it works")
-        raise UsageError(f"a value has the encoding {encoding!r}: connect with the codec that wrote it")
+            raise UsageError(
+                "cannot fetch a large value: check that this process has the same store (the option `store`) as the one that "
+                f"wrote the value, and can read from it. The value's reference is {payload.data[:200].decode(errors='replace')}"
+            )
+        raise UsageError(f"cannot decode a value with the encoding {encoding.decode(errors='replace')!r}: {CODEC_REMEDY}")
     if hint is Any or type(hint) is type and hint in JSON_TYPES:
         value = from_json(payload.data)
         if hint is Any or type(value) is hint or hint is type(None):

@@ -149,8 +149,8 @@ class Decisions:
     def refuse_growth(self) -> None:
         self.worker.channel.spawn(self.worker.client.learn_limits())
         raise UsageError(
-            f"the history has {self.started_id} events and {self.entry.byte_count} bytes, which is near its limit: raise "
-            "that with 'raftoral namespace update --max-history-events' or '--max-history-bytes', and use ctx.continue_as_new"
+            f"the history has {self.started_id} events and {self.entry.byte_count} bytes, which is near its limit: raise the "
+            "limit with 'raftoral namespace update --max-history-events' or '--max-history-bytes', and use ctx.continue_as_new"
         )
 
     def needs_preparation(self, completion: Completion) -> bool:

@@ -64,7 +64,8 @@ class Emitter:
         except Exception as error:  # noqa: BLE001
             self.is_truncated = True
             if not self.is_aborted():
-                log.warning("the stream of %s is truncated: %s", self.task.activity_id, error)
+                step = f"{self.task.activity_id} in {self.task.workflow_execution.workflow_id!r}"
+                log.warning("the stream of %s is truncated, so the step continues without sending its values: %s", step, error)
         if self.is_truncated:
             with contextlib.suppress(CallError):
                 await self.send(None)
@@ -92,6 +93,9 @@ class Emitter:
             info = (await client.describe(run.workflow_id, run.run_id)).workflow_execution_info
             share = max(info.history_length / client.limits.history_events, info.history_size_bytes / client.limits.history_bytes)
             if share > _FOREIGN_SHARE_MAX:
-                raise UsageError("the history has no room for it")
+                raise UsageError(
+                    "this server stores streams as signals, and the run's history has passed half of its limit. "
+                    "Emit fewer values, or continue as new earlier"
+                )
         signal = pb.SignalWorkflowExecutionRequest(workflow_execution=run, signal_name=STREAM_SIGNAL, input=batch)
         await client.call(pb.SignalWorkflowExecution, signal)

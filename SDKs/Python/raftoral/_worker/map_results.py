@@ -44,9 +44,9 @@ async def lack_of_room(client: Client, run: Run, byte_count: int) -> UsageError 
         return None
     client.channel.spawn(client.learn_limits())
     return UsageError(
-        f"the history of '{run.workflow_id if is_full else run.parent.workflow_id}' is too near its limit for more results "
-        f"of {byte_count} bytes. If this lasts, give the workers a store, "
-        "or raise the limit with 'raftoral namespace update --max-history-bytes'"
+        f"the run waits, because the history of '{run.workflow_id if is_full else run.parent.workflow_id}' is too close to the "
+        f"size limit for more results of a map ({byte_count} bytes). If it does not continue by itself, raise the limit with "
+        "'raftoral namespace update --max-history-bytes', or set the option `store` for large values in all workers and clients"
     )
 
 

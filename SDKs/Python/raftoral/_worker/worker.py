@@ -106,8 +106,10 @@ class Worker:
         self.variables = snapshot(self.channel.context)
         instance = uuid.uuid4()
         self.key, self.is_stopping = f"{instance}{_FORMAT_SUFFIX}", False
-        if isinstance(options.get("queues", ()), str) or options.get("slots", 1) < 1:
-            raise ValueError("`queues` must be a list of names, and `slots` must be greater than 0")
+        if isinstance(given := options.get("queues"), str):
+            raise ValueError(f"the option `queues` is a string: pass a list of names, such as [{given!r}]")  # noqa: TRY004
+        if (slots := options.get("slots", 1)) < 1:
+            raise ValueError(f"the option `slots` is {slots}, and must be at least 1")
         self.app_name = app.queue
         self.queues = _queues(app, options)
         self.sticky_queue: dict[str, Any] = {

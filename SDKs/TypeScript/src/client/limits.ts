@@ -13,8 +13,10 @@ const RATE_MIN = 1e-6;
 // The caller lacks the role, or a node is too old for the call.
 const CANNOT_CREATE = ["PERMISSION_DENIED", "UNIMPLEMENTED", "FAILED_PRECONDITION"];
 const CANNOT_LIST: Record<string, string> = {
-  UNIMPLEMENTED: "this server has none: use a Raftoral cluster, or remove them",
-  PERMISSION_DENIED: "this process may not read them: give it the role application or reader",
+  UNIMPLEMENTED: "this server does not support them: use a Raftoral cluster, or remove them from the code",
+  PERMISSION_DENIED:
+    "this process has no permission to read them from the cluster: " +
+    "give it the role application, or the role operator if it calls app.applyLimits()",
 };
 
 class Setting {
@@ -108,7 +110,8 @@ export class Limits {
         if (!(error instanceof CallError)) throw error;
         if (!CANNOT_CREATE.includes(error.code)) {
           const reason = error.message.replace(`${error.code}: `, "");
-          throw new CallError(error.code, `nothing is started, because ${setting} is not declared: ${reason}`);
+          const text = `cannot create ${setting} in the cluster (${reason}), so nothing was started`;
+          throw new CallError(error.code, `${text}: fix that cause, and try again`);
         }
         await this.requireAll(client, settings, error);
         break;
@@ -123,7 +126,7 @@ export class Limits {
       if ((await setting.stored(client, limits)) !== undefined) continue;
       throw new UsageError(
         `the cluster lacks ${setting}, and this process cannot create it (${refusal.message}): call app.applyLimits() ` +
-          "with the role operator, or use the role application and nodes that are all newer than 0.5.0",
+          "with the role operator. Or give this process the role application, and upgrade all nodes beyond 0.5.0",
       );
     }
   }

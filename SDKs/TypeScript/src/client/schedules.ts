@@ -37,7 +37,7 @@ async function checkSchedule(client: Client, scheduleId: string, declared: api.P
       return logger.warn(`cannot check the schedule ${scheduleId}: ${error}. If it is new or changed, ${ROLE_REMEDY}`);
     }
   }
-  logger.error(`cannot declare the schedule ${scheduleId}: ${ROLE_REMEDY}`);
+  logger.error(`cannot create or update the schedule ${scheduleId}: ${ROLE_REMEDY}`);
 }
 
 /** Many libraries begin 6 fields with the second. The server ends them with the year, so only a named year is clear. */
@@ -116,7 +116,7 @@ export class Declarations {
           if (this.isDetached) logger.error(`the schedule ${id} is refused: ${error}. Correct it, and serve the app again`);
           return;
         }
-        logger.warn(`cannot declare the schedule ${id}, and will retry: ${error}`);
+        logger.warn(`cannot create or update the schedule ${id}, and will retry: ${error}`);
       }
       await sleep(RETRY_MILLISECONDS, undefined, { ref: false });
     }

@@ -12,8 +12,9 @@ const ROUND_COUNT_MAX = 100_000;
 // The calls from outside that a run rejects. Further ones never settle, which ends a loop that retries them.
 const REJECTION_COUNT_MAX = 10_000;
 export const IO_REMEDY =
-  "a durable function runs again after a restart, so it must await only its context: move I/O and timers into a step, " +
-  "and also each limiter, lock or promise that runs share. Use native promises, because libraries such as Bluebird use timers";
+  "the function awaits something outside its context (ctx), which cannot be replayed: move I/O and timers into a step, " +
+  "as well as any limiter, lock or promise that is shared between runs. " +
+  "Use native promises, because libraries such as Bluebird use timers";
 
 export abstract class Scheduler {
   abstract readonly rules: { readonly format: number };
@@ -142,7 +143,9 @@ export abstract class Scheduler {
 
   /** The caller may catch the error, so the state of the code no longer follows from the history. */
   private intrusion(): Error {
-    const error = new UsageError(`only the function itself can use its context: begin no step within a step. Also, ${IO_REMEDY}`);
+    const error = new UsageError(
+      `only the function itself can use its context: do not use ctx within a step. If this call is not in a step, ${IO_REMEDY}`,
+    );
     if (this.mayBeInStep()) this.stall(error);
     else this.disturb(error);
     return error;

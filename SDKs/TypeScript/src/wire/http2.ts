@@ -201,7 +201,10 @@ export class FrameLink extends Link {
       }
     } catch (error) {
       this.errorCode ||= PROTOCOL_ERROR;
-      this.close(`it does not speak HTTP/2 (${error}); check the port and the TLS settings`);
+      this.close(
+        `the server's response is not valid HTTP/2 (${error}): check that this is the gRPC port of a node, ` +
+          "that the TLS settings match, and that any proxy forwards HTTP/2",
+      );
     }
     this.input = start === data.length ? NOTHING : data.subarray(start);
     this.pump();
@@ -210,7 +213,7 @@ export class FrameLink extends Link {
   private take(kind: Frame, flags: number, id: number, body: Buffer): void {
     if (this.partial) {
       if (kind !== Frame.continuation || id !== this.partial.id || this.partial.block.length > HEADER_BYTE_COUNT_MAX) {
-        throw new RangeError("a header block is broken or too long");
+        throw new RangeError("its headers are malformed or too long");
       }
       this.takeBlock(id, this.partial.flags | (flags & END_HEADERS), Buffer.concat([this.partial.block, body]));
     } else if (kind > Frame.headers) {

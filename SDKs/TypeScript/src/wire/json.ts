@@ -35,6 +35,8 @@ export function isPlain(value: unknown, depth = 0): boolean {
   return isBare && items.every((item) => isPlain(item, depth + 1));
 }
 
+export class CircularReference extends TypeError {}
+
 /** Writes the same text as `JSON.stringify`, wherever that has one, except for long Buffers. */
 export class Writer {
   readonly forms: Form[] = [];
@@ -64,7 +66,7 @@ export class Writer {
     if (typeof value === "number" && !Number.isFinite(value)) return this.form("number", `"${value}"`);
     if (Object.is(value, -0)) return this.form("-0", "0");
     if (!value || ["string", "number", "boolean"].includes(typeof value)) return JSON.stringify(value);
-    if (this.open.has(given)) throw new TypeError("it contains itself");
+    if (this.open.has(given)) throw new CircularReference("it is a circular reference");
     this.open.add(given);
     const text = Array.isArray(value) ? this.array(value) : this.object(value as Entries);
     this.open.delete(given);

@@ -4,10 +4,10 @@ import { types } from "node:util";
 import { Unfit, Unstorable, UsageError } from "../errors";
 import type { Logger, Schema, Validation } from "../options";
 import { hold } from "./held";
-import { type Form, isPlain, ownBuffer, type Path, parse, pathText, Writer } from "./json";
+import { CircularReference, type Form, isPlain, ownBuffer, type Path, parse, pathText, Writer } from "./json";
 import { gapsOf, type Pin, Pinning } from "./pins";
 import type { Payload, Payloads } from "./schema";
-import { BINARY, bytesOf, encodingOf, JSON_PLAIN, NOTES_KEY, pack, put, SEALED_NOTES_KEY, take } from "./values";
+import { BINARY, bytesOf, CODEC_REMEDY, encodingOf, JSON_PLAIN, NOTES_KEY, pack, put, SEALED_NOTES_KEY, take } from "./values";
 
 export { PIN_MARKER } from "./values";
 
@@ -106,7 +106,11 @@ export class Rules {
       text = writer.write(value) ?? "null";
     } catch (error) {
       const reason = `${pathText(writer?.path ?? [])}: ${(error as Error)?.message}`;
-      throw new Unstorable(`${what} cannot be stored: ${reason}. Use JSON's types, bigints and bytes`);
+      const remedy =
+        error instanceof CircularReference
+          ? "Replace the reference with an id"
+          : "Convert it to a JSON type, a bigint, a Buffer or a Uint8Array";
+      throw new Unstorable(`${what} cannot be stored: ${reason}. ${remedy}`);
     }
     if (writer.loss && this.isStrict) {
       throw new Unstorable(`${what} cannot be stored in a strict app: ${writer.loss}. Copy what you need into a plain object`);
@@ -119,7 +123,7 @@ export class Rules {
   take(payload: Payload): unknown {
     if (this.format === 1 && !newFormOf(payload)) return take(payload);
     const encoding = encodingOf(payload);
-    if (payload.metadata[SEALED_NOTES_KEY]) throw new UsageError("a value is encoded: connect with the codec that wrote it");
+    if (payload.metadata[SEALED_NOTES_KEY]) throw new UsageError(`cannot decode a value: ${CODEC_REMEDY}`);
     if (encoding !== "binary/plain" && !encoding.startsWith("json/")) return take(payload);
     try {
       const { forms } = notesOf(payload);

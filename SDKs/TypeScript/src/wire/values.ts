@@ -50,7 +50,7 @@ export function toJson(value: unknown): string {
   try {
     return (typeof value === "object" ? JSON.stringify(value, refuseLoss) : JSON.stringify(refuseLoss("", value))) ?? "null";
   } catch (error) {
-    throw new Unstorable(`a value cannot be stored: ${(error as Error).message}. Use JSON's types, or one Uint8Array`);
+    throw new Unstorable(`a value cannot be stored: ${(error as Error).message}. Convert it to a JSON type or one Uint8Array`);
   }
 }
 
@@ -68,16 +68,20 @@ export function encodingOf(payload: Payload): string {
   return encoding ? textOf(encoding) : "";
 }
 
+export const CODEC_REMEDY = "pass the codec that wrote it as the option `codec` of connect or serve";
+
 export function take(payload: Payload): unknown {
   const encoding = encodingOf(payload);
   if (encoding.startsWith("json/")) return JSON.parse(payload.data.toString());
   if (encoding === "binary/null") return undefined;
   if (encoding === "binary/plain") return new Uint8Array(payload.data);
   if (encoding === "raftoral/reference") {
-    const name = payload.data.toString("utf8", 0, 200);
-    throw new UsageError(`cannot read the large value ${name}: check that all processes have the same store, and that it works`);
+    throw new UsageError(
+      "cannot fetch a large value: check that this process has the same store (the option `store`) as the one that " +
+        `wrote the value, and can read from it. The value's reference is ${payload.data.toString("utf8", 0, 200)}`,
+    );
   }
-  throw new UsageError(`a value has the encoding '${encoding}': connect with the codec that wrote it`);
+  throw new UsageError(`cannot decode a value with the encoding '${encoding}': ${CODEC_REMEDY}`);
 }
 
 export function unpack(packed: Payloads): unknown {

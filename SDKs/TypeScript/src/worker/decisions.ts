@@ -161,7 +161,7 @@ export class Decisions {
     if (fits || openCount) return fits;
     client.learnLimits();
     throw new UsageError(
-      `the history has ${this.startedId} events and ${this.entry.byteCount} bytes, which is near its limit: raise that ` +
+      `the history has ${this.startedId} events and ${this.entry.byteCount} bytes, which is near its limit: raise the limit ` +
         "with 'raftoral namespace update --max-history-events' or '--max-history-bytes', and use ctx.continueAsNew",
     );
   }

@@ -67,7 +67,8 @@ export class Emitter {
     } catch (error) {
       this.isTruncated = true;
       const step = `${this.task.activityId} in ${JSON.stringify(this.task.workflowExecution.workflowId)}`;
-      if (!this.isAborted()) this.client.settings.logger.warn(`the stream of ${step} is truncated: ${error}`);
+      const text = `the stream of ${step} is truncated, so the step continues without sending its values: ${error}`;
+      if (!this.isAborted()) this.client.settings.logger.warn(text);
     }
     if (this.isTruncated) await this.send().catch(ignore);
   }
@@ -85,7 +86,12 @@ export class Emitter {
         info.historyLength / client.limits.historyEvents,
         info.historySizeBytes / client.limits.historyBytes,
       );
-      if (share > FOREIGN_SHARE_MAX) throw new UsageError("the history has no room for it");
+      if (share > FOREIGN_SHARE_MAX) {
+        throw new UsageError(
+          "this server stores streams as signals, and the run's history has passed half of its limit. " +
+            "Emit fewer values, or continue as new earlier",
+        );
+      }
     }
     return client.ask("SignalWorkflowExecution", { workflowExecution, signalName: STREAM_SIGNAL, input: batch });
   }

@@ -39,8 +39,9 @@ export async function lackOfRoom(client: Client, run: Run, byteCount: number): P
   if (!isFull && (await fitsParent(client, run, byteCount))) return undefined;
   client.learnLimits();
   return new UsageError(
-    `the history of '${(isFull ? run : run.parent)?.workflowId}' is too near its limit for more results of ${byteCount} bytes. ` +
-      "If this lasts, give the workers a store, or raise the limit with 'raftoral namespace update --max-history-bytes'",
+    `the run waits, because the history of '${(isFull ? run : run.parent)?.workflowId}' is too close to the ` +
+      `size limit for more results of a map (${byteCount} bytes). If it does not continue by itself, raise the limit with ` +
+      "'raftoral namespace update --max-history-bytes', or set the option `store` for large values in all workers and clients",
   );
 }
 

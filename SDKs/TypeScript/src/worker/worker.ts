@@ -71,8 +71,9 @@ export class Worker implements Host {
     readonly options: ServeOptions,
     private readonly isDeployed = true,
   ) {
-    if (typeof options.queues === "string" || (options.slots ?? 1) < 1)
-      throw new UsageError("`queues` must be a list of names, and `slots` must be greater than 0");
+    if (typeof options.queues === "string")
+      throw new UsageError(`the option \`queues\` is a string: pass an array of names, such as ["${options.queues}"]`);
+    if ((options.slots ?? 1) < 1) throw new UsageError(`the option \`slots\` is ${options.slots}, and must be at least 1`);
     if (!app.definitions.size && !app.classes.size)
       throw new UsageError(`the app '${app.queue}' has no functions: import their modules first, or use connect`);
     if (app.build && isDeployed) {

@@ -113,8 +113,9 @@ class Batches(Window):
         if self.run.room.byte_count + expected_byte_count > share * limits_of(self.run).history_bytes:
             relearn_limits(self.run)
             self.run.refuse(
-                f"the history has {self.run.room.byte_count} bytes, which is too near its limit for more results of {self.id}: "
-                "raise that with 'raftoral namespace update --max-history-bytes', or give the workers a store"
+                f"the run waits, because its history ({self.run.room.byte_count} bytes) is too close to the size limit for more "
+                f"results of {self.id}: raise the limit with 'raftoral namespace update --max-history-bytes', "
+                "or set the option `store` for large values in all workers and clients"
             )
 
     def take(self, first: int, result: pb.Payloads) -> None:

@@ -134,6 +134,10 @@ class Problem(Exception):
         return f"{subject} {self.reason}"
 
 
+class TooDeep(Problem):
+    remedy = "Replace the reference with an id, or flatten the value"
+
+
 class ValidatorBug(Problem):
     """A validator has raised something else than a refusal. The value may be right, so no signal is set aside for it."""
 

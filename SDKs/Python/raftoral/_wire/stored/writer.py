@@ -29,6 +29,7 @@ from .shapes import (
     SEQUENCES,
     Problem,
     Shape,
+    TooDeep,
     has_zone_rules,
     unboxed,
 )
@@ -75,7 +76,7 @@ class Writer:
         try:
             return self.write(value, MISSING)
         except RecursionError:
-            raise Problem("contains itself, or is nested too deeply") from None
+            raise TooDeep("has a circular reference, or is nested too deeply") from None
         except Exception as error:
             raise Problem(f"has no form in JSON ({error})", *self.path) from error
 

@@ -115,8 +115,9 @@ export class Batches extends Window {
     if (![...this.parts].some((part) => part instanceof Member && !part.eventId)) return;
     this.run.host.client?.learnLimits();
     this.run.refuse(
-      `the history has ${byteCount} bytes, which is too near its limit for more results of ${this.id}: ` +
-        "raise that with 'raftoral namespace update --max-history-bytes', or give the workers a store",
+      `the run waits, because its history (${byteCount} bytes) is too close to the size limit for more ` +
+        `results of ${this.id}: raise the limit with 'raftoral namespace update --max-history-bytes', ` +
+        "or set the option `store` for large values in all workers and clients",
     );
   }
 

@@ -76,7 +76,10 @@ export interface Context {
   send<S extends Signal<unknown> | string>(id: string, signal: S, ...value: SignalValue<S>): Promise<void>;
   /** Asks the run with this id to cancel, and does not wait for its end. Throws `StepFailed` if there is no such run. */
   cancel(id: string): Promise<void>;
-  /** As `Promise.race`, but it cancels the losers, and waits until their work has ended. */
+  /**
+   * As `Promise.race`, but it cancels the losers, and waits until their work has ended.
+   * A loser wins after all if its call of an object completes in spite of that, and it then returns.
+   */
   race<T extends readonly Racer[]>(racers: T): Promise<Winner<T[number]>>;
   /** Runs the compensations in reverse order if `block` fails or is cancelled. */
   saga<T>(block: (ctx: Context & Undo) => Promise<T>): Promise<T>;

@@ -18,6 +18,11 @@ export class Cancellation {
     private readonly scope?: Block,
   ) {}
 
+  /** Whether it has arrived after the code of that moment. */
+  follows(moment: Moment): boolean {
+    return this.since >= moment.last;
+  }
+
   covers(block: Block | undefined): boolean {
     if (!this.scope) return !block?.isShielded;
     return block !== undefined && (block === this.scope || this.covers(block.parent));

@@ -19,12 +19,16 @@ export interface Branch {
   readonly hasEnded: boolean;
   readonly updateId: string | undefined;
   readonly isCancelled: boolean;
+  /** The first request to cancel its operations. */
+  request?: Cancellation;
   isClosed(): boolean;
   isCancelledAbove(): boolean;
   /** Whether it is within the loser of a strict race, whose code has got `Cancelled`. */
   knowsItsLoss(): boolean;
   /** Says that its code gets `Cancelled`. */
   noteCancelled(): void;
+  /** Says that its code gets the result of a call of an object. */
+  noteCall(): void;
 }
 
 /** A run, as its operations see it. */

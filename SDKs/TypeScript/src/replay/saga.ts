@@ -148,13 +148,10 @@ export class Saga extends Scope {
       run.join(start);
       throw error;
     } finally {
+      if (this.compensations.length) this.noteEffect();
       this.hasEnded = true;
       run.sagas.delete(this);
     }
-  }
-
-  private awaitsCall(): boolean {
-    return this.operations().some((operation) => operation.isCall);
   }
 
   /** The block's last call may complete all the same. Then the block has succeeded, and nothing must be undone. */

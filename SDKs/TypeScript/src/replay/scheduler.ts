@@ -26,6 +26,8 @@ export abstract class Scheduler {
   /** Fails the workflow task, also if the code has caught it. */
   mistake?: unknown;
   isAwake = false;
+  /** The request to cancel the whole run. */
+  request?: Cancellation;
   /** Is told once if something other than the history has continued the code. No workflow task is under way then. */
   onDisturbed?: (error: Error) => void;
   /** The call of an object watches its state while its code is blocked. */
@@ -67,6 +69,7 @@ export abstract class Scheduler {
   /** One at a time, so that each branch continues in a moment of its own. */
   cancelAll(operations: Iterable<Operation>, scope?: Branch): void {
     const cancellation = new Cancellation(this.moment.last, scope);
+    (scope ?? this).request ??= cancellation;
     for (const operation of operations) this.whenBlocked(() => operation.cancel(cancellation));
   }
 

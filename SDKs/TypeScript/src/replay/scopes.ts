@@ -1,7 +1,8 @@
 // The branches of `ctx.race`, sagas, clean-ups and updates. Each owns the operations of its context, so it can cancel them.
 
-import { Cancelled, ignore, intended } from "../errors";
-import type { Context, Racer } from "../types";
+import { Cancelled } from "../errors";
+import type { Context } from "../types";
+import type { Cancellation } from "./cancellations";
 import type { Branch, Operation } from "./operation";
 import { checkTakesContext } from "./ownership";
 import { type RunState, scopes as storage } from "./state";
@@ -13,7 +14,14 @@ export class Scope implements Branch {
   updateId: string | undefined = this.parent?.updateId;
   isShielded: boolean = this.parent?.isShielded ?? false;
   isCancelled = false;
+  request?: Cancellation;
   hasEnded = false;
+  /** A call of an object has completed within it. */
+  hasCalled = false;
+  /** Such a call has completed after the scope was stopped. */
+  hasCalledLate = false;
+  /** A call has completed within it, or a saga with compensations has ended. No cancellation undoes these. */
+  hasEffect = false;
   private hasStopped = false;
   /** Only the losers of strict races have one. */
   private loss?: "untold" | "told";
@@ -42,6 +50,18 @@ export class Scope implements Branch {
     this.parent?.noteCancelled();
   }
 
+  noteCall(): void {
+    this.hasCalled = true;
+    this.hasCalledLate ||= this.isCancelled;
+    this.hasEffect = true;
+    this.parent?.noteCall();
+  }
+
+  noteEffect(): void {
+    this.hasEffect = true;
+    if (this.parent instanceof Scope) this.parent.noteEffect();
+  }
+
   /** The error with which its code learns of a cancellation. */
   cancellation(message: string, options?: { cause: unknown }): Cancelled {
     this.noteCancelled();
@@ -63,6 +83,12 @@ export class Scope implements Branch {
     return [...this.run.open.values()].filter((operation) => this.contains(operation.scope));
   }
 
+  /** Whether its code has yet to learn the outcome of a call: from the history, or from a race that waits for its losers. */
+  awaitsCall(): boolean {
+    const isWithheld = [...this.run.racers].some((racer) => racer.hasCalled && this.contains(racer.parent));
+    return isWithheld || this.operations().some((operation) => operation.isCall);
+  }
+
   /** Cancels its operations, and waits for them, for what the code does to clean up, and for the sagas within it. */
   async stop(hasLost = false): Promise<void> {
     const { run } = this;
@@ -74,7 +100,7 @@ export class Scope implements Branch {
     if (isFirst) run.cancelAll(this.operations(), this);
     if (isFirst && hasLost && run.rules.isStrict) this.loss = "untold";
     this.isCancelled = true;
-    await run.until(() => isClean() && !this.operations().some((operation) => operation.isWork));
+    await run.until(() => isClean() && !this.operations().some((operation) => operation.isWork) && !this.awaitsCall());
     this.hasStopped = true;
     run.cancelAll(this.operations(), this);
     for (const saga of sagas()) run.sagas.get(saga)?.();
@@ -93,41 +119,4 @@ export async function cleanUp<T>(run: RunState, block: (ctx: Context) => Promise
     scope.hasEnded = true;
     run.cleanUps.delete(scope);
   }
-}
-
-const BRANCH_REMEDY = "`async (ctx) => …` for a branch, or `(_ctx) => promise` for a promise that the race is not to cancel";
-
-export async function race(run: RunState, racers: readonly Racer[], contextOf: ContextOf): Promise<unknown> {
-  const start = run.moment;
-  const open = new Map<unknown, Operation>([...run.open.values()].map((operation) => [operation.promise, operation]));
-  if (!racers.length) run.refuse("ctx.race has got an empty list, and would never end: give it an operation or a branch");
-  for (const [index, racer] of racers.entries()) {
-    checkTakesContext(run, racer, BRANCH_REMEDY);
-    if (typeof racer === "function" || open.has(racer)) continue;
-    run.refuse(
-      `ctx.race cannot cancel its entry ${index + 1}. That has already ended, or is not the very promise of a step, a wait or a ` +
-        `child: .then(), .catch(), a saga and an async function each make another promise. Write ${BRANCH_REMEDY}`,
-    );
-  }
-  const scopes = racers.map(() => new Scope(run, run.scope()));
-  const promises = racers.map((racer, index) => {
-    if (typeof racer === "function") {
-      // A branch that was written for release 0.5 may have a parameter with a default.
-      return scopes[index].enter<unknown>(() => Reflect.apply(racer, undefined, racer.length ? [contextOf(scopes[index])] : []));
-    }
-    Object.assign(open.get(racer) ?? {}, { scope: scopes[index] });
-    return racer;
-  });
-  const winner = await Promise.race(promises.map((promise, index) => promise.catch(ignore).then(() => index)));
-  scopes[winner].hasEnded = true;
-  const wasCancelled = scopes[winner].isCancelledAbove();
-  const errors: unknown[] = [];
-  for (const promise of promises) promise.catch((error) => intended(error) instanceof Cancelled || errors.push(error));
-  await Promise.all(scopes.filter((_, index) => index !== winner).map((scope) => scope.stop(true)));
-  run.join(start);
-  // A loser's failure to clean up must not vanish, nor a cancellation that has reached only the losers.
-  if (errors.length) throw errors[0];
-  if (!wasCancelled && scopes[winner].isCancelledAbove())
-    throw scopes[winner].cancellation("it was cancelled while the losers of a race ended");
-  return promises[winner];
 }

@@ -18,12 +18,15 @@ interface Arrival {
   /** The id of its event, or -1, -2… if the former run has passed it on. */
   id: number;
   payload: Payload;
+  /** A wait has taken it before, which the history records. */
+  isReturned?: boolean;
 }
 
 export class Signals {
   /** The ids of those that were set aside. A replay skips them, also if they would fit now. */
   readonly unfit = new Set<number>();
   private readonly unread = new Map<string, Arrival[]>();
+  private readonly taken = new WeakMap<Operation, Arrival>();
   private isReading = false;
 
   constructor(private readonly run: RunState) {}
@@ -58,14 +61,21 @@ export class Signals {
     if (this.isReading) run.refuse("the schema of a signal waits for I/O or a timer: move that check into a step");
     const arrival = this.unread.get(name)?.shift();
     if (!arrival) return;
+    this.taken.set(wait, arrival);
     if (run.seen) this.read(arrival, wait, run.seen).catch((error) => run.stall(error));
     else wait.complete({ payloads: [arrival.payload] });
+  }
+
+  /** Makes the signal of this wait the oldest unread one again, because no code gets its value. */
+  giveBack(wait: Operation): void {
+    const arrival = this.taken.get(wait);
+    if (arrival) this.unread.get(arrival.name)?.unshift({ ...arrival, isReturned: true });
   }
 
   /** The code stays blocked meanwhile, so a replay that skips an unfit signal has the same order. */
   private async read(arrival: Arrival, wait: Operation, seen: Seen): Promise<void> {
     const { run } = this;
-    const { name, id, payload } = arrival;
+    const { name, id, payload, isReturned } = arrival;
     const refusal = new Refusal(run, `signal ${id}`);
     run.isAwake = true;
     this.isReading = true;
@@ -75,17 +85,18 @@ export class Signals {
       const value = wait.schema ? await run.rules.validated(stored, wait.schema, `the signal '${name}'`, reading) : stored;
       if (run.mistake) return;
       if (refusal.isRecorded()) refusal.repeat(undefined);
-      seen.take(name, id, run.isReplaying);
+      if (!isReturned) seen.take(name, id, run.isReplaying);
       wait.end(value);
     } catch (error) {
       // If earlier code has read the signal, it is the schema that has changed.
-      const isNew = !seen.wasTaken(id);
+      const isNew = !isReturned && !seen.wasTaken(id);
       if (error instanceof Unfit && isNew) {
+        this.taken.delete(wait);
         this.setAside(arrival, error);
       } else {
         if (error instanceof UsageError) throw error;
         if (isNew && !run.rules.isStrict) refusal.record(error);
-        seen.take(name, id, run.isReplaying);
+        if (!isReturned) seen.take(name, id, run.isReplaying);
         wait.end(undefined, refusal.repeat(error));
       }
     }

@@ -45,6 +45,8 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   readonly recorded = new Map<number, Operation>();
   /** Each with the function that abandons its block. */
   readonly sagas = new Map<Branch, () => void>();
+  /** The entries of the races that wait for their losers. */
+  readonly racers = new Set<Branch & { readonly hasCalled: boolean }>();
   /** The blocks of `ctx.cleanUp` that have not ended. */
   readonly cleanUps = new Set<Branch>();
   /** The compensations of this moment that no operation has followed yet. */

@@ -97,6 +97,7 @@ export class Call extends Child {
   end(value?: unknown, error?: unknown): void {
     const owed = this.eventId && !error ? this.cancellation : undefined;
     if (owed) this.isUnwanted = false;
+    if (this.eventId && !error && this.plan.purpose !== "undo") this.scope?.noteCall();
     super.end(value, error);
     if (owed) this.run.owe(owed);
   }

@@ -1,0 +1,128 @@
+// No outcome of a call, a query or a stall is lost or misreported.
+
+const { deepStrictEqual: equal, match, notStrictEqual: differs, rejects } = require("node:assert");
+const { execFile } = require("node:child_process");
+const { test } = require("node:test");
+const { inspect, promisify } = require("node:util");
+const { App, Failed } = require("raftoral");
+const { serve } = require("raftoral/testing");
+const { STRICT } = require("../../SDKs/TypeScript/dist/wire/rules");
+const { OneRun } = require("./one_run");
+
+const pack = (...values) => STRICT.pack(values, "a value");
+const add = new App("other").remoteObject("Account", { queue: "bank" }).remoteMethod("add");
+const pay = (ctx, key) => ctx.child(add.of(key), 1);
+const callsOf = (run) => run.all("startChildWorkflowExecutionInitiated");
+
+function callerOf(body, options = { strict: true }) {
+  const app = new App("queue", options);
+  app.function("main", body);
+  return app;
+}
+
+/** One workflow task on a new worker. */
+async function advance(run, app) {
+  run.deploy(app);
+  const { stall } = await run.task();
+  if (stall) throw stall;
+}
+
+/** Each event is "cancel", "timer", "go", or a call's index and end. Returns the keys of all calls, and the run's result or end. */
+async function play(body, ...events) {
+  const [run, app] = [new OneRun(), callerOf(body)];
+  await advance(run, app);
+  for (const event of events) {
+    if (event === "cancel") run.add("workflowExecutionCancelRequested");
+    else if (event === "timer") run.add("timerFired", { startedEventId: run.openTimers()[0].id });
+    else if (event === "go") run.signal("go", "signal");
+    else {
+      const { id, workflowId } = callsOf(run)[event[0]];
+      run.add(`childWorkflowExecution${event.slice(2)}`, { initiatedEventId: id, result: pack(workflowId.split("/")[3]) });
+    }
+    await advance(run, app);
+  }
+  const [result] = run.all("workflowExecutionCompleted").map((one) => STRICT.unpack(one.result));
+  const end = result ?? ["Completed", "Canceled", "Failed"].find((kind) => run.all(`workflowExecution${kind}`).length);
+  return `${callsOf(run).map((one) => one.workflowId.split("/")[3])}: ${end}`;
+}
+
+const inTime = async (ctx, racer) => (await ctx.race([racer, ctx.sleep("1h")])) ?? "late";
+
+const transfer = (ctx) =>
+  ctx.saga(async (ctx) => {
+    await pay(ctx, "from");
+    ctx.undoCall(add.of("back"), 1);
+    return await pay(ctx, "to");
+  });
+
+test("a racer that completes by a call in spite of its cancellation wins", async () => {
+  const fail = (ctx) => ctx.sleep("1h").then(() => Promise.reject(new Failed("late")));
+  for (const body of [
+    (ctx) => inTime(ctx, pay(ctx, "a")),
+    (ctx) => inTime(ctx, (ctx) => ctx.saga((ctx) => pay(ctx, "a").finally(() => ctx.undoCall(add.of("back"), 1)))),
+    (ctx) => ctx.race([pay(ctx, "a"), fail]),
+    (ctx) => inTime(ctx, (ctx) => inTime(ctx, pay(ctx, "a"))),
+  ]) {
+    equal(await play(body, "timer", "0 Completed"), "a: a");
+  }
+  const body = (ctx) => inTime(ctx, transfer);
+  equal(await play(body, "0 Completed", "timer", "1 Completed"), "from,to: to");
+  equal(await play(body, "0 Completed", "timer", "1 Canceled", "2 Completed"), "from,to,back: late");
+  equal(await play(body, "timer", "0 Completed", "1 Completed"), "from,back: late");
+});
+
+test("a saga waits for a race within it that has the result of a call", async () => {
+  const timed = (then) => (ctx) =>
+    ctx.saga(async (ctx) => {
+      await pay(ctx, "from");
+      ctx.undoCall(add.of("back"), 1);
+      return then(ctx, await ctx.race([pay(ctx, "to"), ctx.receive("never")]));
+    });
+  const last = timed((_, result) => result);
+  const earlier = timed((ctx) => ctx.undoCall(add.of("undo-to"), 1) ?? ctx.receive("never"));
+  const events = ["0 Completed", "timer", "1 Completed"];
+  equal(await play((ctx) => inTime(ctx, last), ...events), "from,to: to");
+  equal(await play((ctx) => inTime(ctx, earlier), ...events, "2 Completed", "3 Completed"), "from,to,undo-to,back: late");
+  equal(await play((ctx) => Promise.race([last(ctx), ctx.sleep("1h")]), ...events), "from,to: Completed");
+});
+
+test("a loser that only swallows its cancellation does not win", async () => {
+  const swallow = (ctx) => pay(ctx, "a").then(() => ctx.receive("never").catch(() => "swallowed"));
+  equal(await play((ctx) => inTime(ctx, swallow), "0 Completed", "timer"), "a: late");
+});
+
+test("a signal that a late call has displaced stays unread", async () => {
+  const body = async (ctx) => {
+    const results = [await ctx.race([pay(ctx, "a"), ctx.receive("go")]), await ctx.receive("go")];
+    return `${results},${await pay(ctx, "b")}`;
+  };
+  equal(await play(body, "go", "0 Completed", "1 Completed"), "a,b: a,signal,b");
+});
+
+test("a cancelled race returns the result of its call, and the next wait gets the cancellation", async () => {
+  const body = (rival) => (ctx) =>
+    ctx.saga(async (ctx) => {
+      await ctx.race([pay(ctx, "a"), rival(ctx)]);
+      ctx.undoCall(add.of("back"), 1);
+      await ctx.receive("never");
+    });
+  const [timed, hedged] = [body((ctx) => ctx.sleep("1h")), body((ctx) => pay(ctx, "b"))];
+  equal(await play(timed, "cancel", "0 Completed", "1 Completed"), "a,back: Canceled");
+  equal(await play(timed, "timer", "cancel", "0 Completed", "1 Completed"), "a,back: Canceled");
+  equal(await play(timed, "cancel", "0 Canceled"), "a: Canceled");
+  equal(await play(hedged, "0 Completed", "cancel", "1 Canceled", "2 Completed"), "a,b,back: Canceled");
+  equal(await play(hedged, "cancel", "0 Completed", "1 Canceled", "2 Completed"), "a,b,back: Canceled");
+});
+
+test("a race stalls rather than drop one of two completed calls, and its remedy undoes the loser", async () => {
+  const both = (ctx) => ctx.race([pay(ctx, "a"), pay(ctx, "b")]);
+  await rejects(play(both, "0 Completed", "1 Completed"), /entries 1 and 2 of ctx.race have both completed/);
+  const book = (key) => (ctx) =>
+    ctx.saga(async (ctx) => {
+      await pay(ctx, key);
+      ctx.undoCall(add.of(`undo-${key}`), 1);
+      ctx.throwIfCancelled();
+      return key;
+    });
+  equal(await play((ctx) => ctx.race([book("a"), book("b")]), "0 Completed", "1 Completed", "2 Completed"), "a,b,undo-b: a");
+});

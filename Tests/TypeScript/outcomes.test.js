@@ -126,3 +126,49 @@ test("a race stalls rather than drop one of two completed calls, and its remedy 
     });
   equal(await play((ctx) => ctx.race([book("a"), book("b")]), "0 Completed", "1 Completed", "2 Completed"), "a,b,undo-b: a");
 });
+
+function granted(state) {
+  const run = new OneRun([], "raftoral/object/Box/key/id", { workflowType: { name: "Box" }, input: pack("do") });
+  run.add("workflowExecutionSignaled", { signalName: "raftoral/state", input: state });
+  return run;
+}
+
+function boxOf(initial, body, hasSchema = false) {
+  const strip = (value) => ({ value: Object.fromEntries(Object.keys(initial).map((key) => [key, value[key] ?? initial[key]])) });
+  const app = new App("queue");
+  app.object("Box", () => initial, { schema: hasSchema ? { "~standard": { validate: strip } } : undefined }).method("do", body);
+  return app;
+}
+
+test("a running call stalls under code that lacks a field which it has known", async () => {
+  const buy = (spends) => async (ctx) => {
+    if (spends) ctx.state.credit = 0;
+    await ctx.receive("go");
+  };
+  for (const hasSchema of [false, true]) {
+    const [older, newer] = [boxOf({ orders: 0 }, buy(false), hasSchema), boxOf({ orders: 0, credit: 0 }, buy(true), hasSchema)];
+    for (const stored of [pack({ orders: 1, credit: 30 }), pack({ orders: 1 }), pack()]) {
+      for (const past of [[newer], [older, older, newer]]) {
+        const run = granted(stored);
+        for (const app of past) await advance(run, app);
+        run.signal("go");
+        await rejects(advance(run, older), /value\.credit/);
+        await advance(run, newer);
+        equal(run.isClosed(), true);
+      }
+    }
+  }
+});
+
+test("a running call continues under a schema that moves its field", async () => {
+  const run = granted(pack({ cents: 100 }));
+  const body = (ctx) => ctx.receive("go").then(() => ctx.state.total);
+  await advance(run, boxOf({ cents: 0 }, body));
+  const app = new App("queue");
+  const validate = (old) => ({ value: { total: old.total ?? old.cents } });
+  app.object("Box", () => ({ total: 0 }), { schema: { "~standard": { validate } } }).method("do", body);
+  await advance(run, app);
+  run.signal("go");
+  await advance(run, app);
+  equal(STRICT.unpack(run.all("workflowExecutionCompleted")[0].result), 100);
+});

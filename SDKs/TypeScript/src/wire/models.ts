@@ -91,6 +91,18 @@ export function droppedNames({ gaps }: Loaded): string[] {
   return [...new Set(gaps.flatMap((gap) => gap.dropped))];
 }
 
+/** The paths of the fields that the code does not know. The items of an array share one. */
+export function unknownPaths({ gaps, unknown = gaps }: Loaded, skipsMoved = false): string[] {
+  const moved = (skipsMoved && unknown === gaps ? gaps : []).map(({ input, output, added }) => {
+    return (key: string) => added.some((name) => isDeepStrictEqual(input[key], output[name]));
+  });
+  const paths = unknown.flatMap(({ path, dropped }, index) => {
+    const shared = path.slice(1).map((step) => (typeof step === "number" ? "*" : step));
+    return dropped.filter((key) => !moved[index]?.(key)).map((key) => pathText([...shared, key]));
+  });
+  return [...new Set(paths)];
+}
+
 /** Puts back what the schema has dropped. There it follows its object through copies, and moves within arrays. */
 export function withUnknown({ value, gaps }: Loaded): unknown {
   let box: Entries = { value };

@@ -172,3 +172,19 @@ test("a running call continues under a schema that moves its field", async () =>
   await advance(run, app);
   equal(STRICT.unpack(run.all("workflowExecutionCompleted")[0].result), 100);
 });
+
+async function served(t, app, options) {
+  const environment = await serve(app, options);
+  t.after(environment.close);
+  return environment;
+}
+
+test("a query of a paused run throws", async (t) => {
+  const app = new App("queries");
+  const fn = app.function("fn", async (ctx) => ctx.onQuery("owed", () => 500) ?? ctx.receive("end"));
+  const { address } = await served(t, app);
+  const run = await fn.start();
+  equal(await run.query("owed"), 500);
+  await promisify(execFile)("raftoral", ["workflow", "pause", run.id, "--address", address]);
+  await rejects(run.query("owed"), { code: "FAILED_PRECONDITION", message: /is paused/ });
+});

@@ -241,6 +241,7 @@ export interface Handle<R> {
   /** Like `retryStep`, but the function gets the step's last failure as `StepFailed`, and a saga compensates. */
   failStep(pause: string, options?: { evenIfActed?: boolean }): Promise<void>;
   signal<S extends Signal<unknown> | string>(signal: S, ...value: SignalValue<S>): Promise<void>;
+  /** Throws `CallError` with `FAILED_PRECONDITION` while the run is paused. */
   query<T = unknown>(name: string, args?: unknown[]): Promise<T>;
   /** Runs the handler once for each `id`. Throws `RunFailed` if that rejects the update or fails. */
   update<T = unknown>(name: string, args?: unknown[], options?: { id?: string; signal?: AbortSignal }): Promise<T>;

@@ -1,7 +1,7 @@
 // A run as its callers see it.
 
 import { randomUUID } from "node:crypto";
-import { RunFailed, UsageError } from "../errors";
+import { CallError, RunFailed, UsageError } from "../errors";
 import type { RunDescription, Status } from "../runs";
 import type { Chunk, Handle, Signal } from "../types";
 import { ending, errorOf } from "../wire/failures";
@@ -185,6 +185,11 @@ export class RunHandle implements Handle<unknown> {
     const client = this.client();
     await checkReader(client, this.id, query.queryArgs);
     const answer = await client.ask("QueryWorkflow", { execution: this.execution(), query });
+    // The request has no condition for a rejection, so only a pause causes one.
+    if (has(answer, "queryRejected")) {
+      const message = `'${this.id}' is paused, so it cannot answer queries: continue it with 'raftoral workflow unpause'`;
+      throw new CallError("FAILED_PRECONDITION", message);
+    }
     return this.#rules.unpack(answer.queryResult) as T;
   }
 

@@ -173,6 +173,17 @@ test("a running call continues under a schema that moves its field", async () =>
   equal(STRICT.unpack(run.all("workflowExecutionCompleted")[0].result), 100);
 });
 
+test("a stall at the beginning of a run is not taken for I/O", async () => {
+  for (const [run, app, cause] of [
+    [granted(pack({ cents: 1 })), boxOf({ balance: 0 }, async () => {}), /as after a rename/],
+    [granted(pack()), boxOf({}, async (ctx) => ctx.continueAsNew()), /cannot continue as new/],
+    [new OneRun(), callerOf(async (ctx) => ctx.step()), /a step needs a name/],
+  ]) {
+    await rejects(advance(run, app), cause);
+    equal(run.runs.disturbances.has(run.execution.runId), false);
+  }
+});
+
 async function served(t, app, options) {
   const environment = await serve(app, options);
   t.after(environment.close);

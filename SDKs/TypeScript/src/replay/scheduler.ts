@@ -89,7 +89,10 @@ export abstract class Scheduler {
     }
     this.isActive = false;
     this.holder?.noteBlocked();
-    if (this.mistake) throw this.mistake;
+    if (!this.mistake) return;
+    // The code may not be blocked yet. What it still does is no disturbance, and must not replace the cause.
+    this.onDisturbed = undefined;
+    throw this.mistake;
   }
 
   private advance(): void {

@@ -199,3 +199,48 @@ test("a query of a paused run throws", async (t) => {
   await promisify(execFile)("raftoral", ["workflow", "pause", run.id, "--address", address]);
   await rejects(run.query("owed"), { code: "FAILED_PRECONDITION", message: /is paused/ });
 });
+
+test("the logger gets the values that its arguments had at the call", async (t) => {
+  class Price {
+    #cents = 100;
+    get cents() {
+      return this.#cents;
+    }
+    halve() {
+      this.#cents /= 2;
+    }
+    toJSON() {
+      return this.#cents;
+    }
+  }
+  class Invoice {
+    items = ["x"];
+  }
+  const make = () => {
+    const error = Object.assign(new Failed("declined", { cause: { code: 1 } }), { stack: "Failed: declined\n    at bank" });
+    const rest = { seen: new Map([[1, new Set([2])]]), at: new Date(5), bytes: Buffer.of(1), url: new URL("http://a/") };
+    const all = { invoice: new Invoice(), price: new Price(), error, ...rest };
+    return Object.assign(all, { all });
+  };
+  const app = new App("logs");
+  const fn = app.function("fn", async (ctx) => {
+    const value = make();
+    ctx.logger.info("before", value);
+    value.invoice.items.pop();
+    value.price.halve();
+    value.error.cause.code++;
+    value.seen.get(1).clear();
+    value.at.setTime(6);
+    value.bytes.fill(0);
+    value.url.pathname = "later";
+    await ctx.step("last", () => {});
+  });
+  const lines = [];
+  await served(t, app, { logger: { ...console, info: (...parts) => lines.push(parts) } });
+  await (await fn.start()).result();
+  const [, logged] = lines.find(([message]) => message === "before");
+  equal(inspect({ ...logged, url: 0 }), inspect({ ...make(), url: 0 }));
+  equal(JSON.stringify({ ...logged, all: 0 }), JSON.stringify({ ...make(), all: 0 }));
+  equal([logged.price.cents, logged.error instanceof Failed], [100, true]);
+  match(inspect(logged.url), /href: 'http:\/\/a\/'/);
+});

@@ -19,6 +19,7 @@ import type { Branch, Operation, Owner } from "./operation";
 import { Room } from "./room";
 import { Scheduler } from "./scheduler";
 import type { Seen } from "./seen";
+import { snapshot } from "./snapshots";
 import { Refusal } from "./unfit";
 
 /** It slows all promises of Node.js 20 down, but only once it is used. */
@@ -105,7 +106,7 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
 
   private writer(level: keyof Logger): Logger["info"] {
     return (...parts) => {
-      if (!this.isRepeating()) this.log(level, ...parts);
+      if (!this.isRepeating()) this.log(level, ...snapshot(parts));
     };
   }
 

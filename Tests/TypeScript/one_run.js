@@ -16,6 +16,7 @@ const EVENTS_OF_COMMANDS = {
   startTimer: "timerStarted",
   cancelTimer: "timerCanceled",
   recordMarker: "markerRecorded",
+  upsertWorkflowSearchAttributes: "upsertWorkflowSearchAttributes",
   startChildWorkflowExecution: "startChildWorkflowExecutionInitiated",
   cancelWorkflowExecution: "workflowExecutionCanceled",
   failWorkflowExecution: "workflowExecutionFailed",

@@ -184,6 +184,18 @@ test("a stall at the beginning of a run is not taken for I/O", async () => {
   }
 });
 
+test("reserved attributes are refused, except those that release 0.5 has let a program set", async () => {
+  const set = (name, strict) =>
+    advance(
+      new OneRun(),
+      callerOf(async (ctx) => ctx.setAttributes({ [name]: "x" }), { strict }),
+    );
+  await rejects(set("RaftoralKey", false), /reserved name/);
+  await rejects(set("WorkflowId", true), /reserved name/);
+  await set("WorkflowId", false);
+  await set("Customer", true);
+});
+
 async function served(t, app, options) {
   const environment = await serve(app, options);
   t.after(environment.close);

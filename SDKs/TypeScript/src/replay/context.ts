@@ -3,6 +3,7 @@
 import { Cancelled, TimedOut } from "../errors";
 import type { Duration, Logger, Schema, StepOptions } from "../options";
 import type { Context, Racer, Signal, StepBody, Undo } from "../types";
+import { reservedRefusal } from "../wire/attributes";
 import { milliseconds } from "../wire/durations";
 import type { Model } from "../wire/models";
 import { checkKey } from "../wire/object-ids";
@@ -327,6 +328,9 @@ class RunContext implements Context {
 
   setAttributes(attributes: Record<string, unknown>): void {
     const run = this.#run;
+    // Programs of release 0.5 may set the other reserved names, which change nothing about a run.
+    const refusal = reservedRefusal(Object.keys(attributes).filter((name) => run.rules.isStrict || name.startsWith("Raftoral")));
+    if (refusal && !run.isReplaying) run.refuse(refusal);
     const entries = Object.entries(attributes).map(([name, value]) => [name, put(value ?? null)] as const);
     for (const [name, payload] of entries) {
       if (String(payload.data) === "null") delete run.attributes[name];

@@ -36,10 +36,16 @@ function checkedEntries(attributes: Attributes): [string, unknown][] {
   return entries;
 }
 
+/** The message that refuses the first reserved name, if there is one. */
+export function reservedRefusal(names: string[]): string | undefined {
+  const reserved = names.find((name) => RESERVED.test(name));
+  return reserved && `the attribute '${reserved}' has a reserved name: choose another one`;
+}
+
 export function packAttributes(attributes: Attributes): Record<string, Payload> {
   const entries = checkedEntries(attributes);
-  const reserved = entries.find(([name]) => RESERVED.test(name));
-  if (reserved) throw new UsageError(`the attribute '${reserved[0]}' has a reserved name: choose another one`);
+  const refusal = reservedRefusal(entries.map(([name]) => name));
+  if (refusal) throw new UsageError(refusal);
   return Object.fromEntries(entries.map(([name, value]) => [name, put(value)]));
 }
 

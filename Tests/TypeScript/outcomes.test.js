@@ -212,6 +212,14 @@ test("a query of a paused run throws", async (t) => {
   await rejects(run.query("owed"), { code: "FAILED_PRECONDITION", message: /is paused/ });
 });
 
+test("a call that has expired counts as ended for ctx.cancel", async (t) => {
+  const app = new App("cancels");
+  const fn = app.function("fn", (ctx, id) => ctx.cancel(id));
+  await served(t, app);
+  await (await fn.start("raftoral/object/Box/key/expired")).result();
+  await rejects((await fn.start("nobody")).result(), { type: "NotDelivered" });
+});
+
 test("the logger gets the values that its arguments had at the call", async (t) => {
   class Price {
     #cents = 100;

@@ -74,7 +74,7 @@ export interface Context {
   receive<T>(signal: Signal<T, unknown> | string, options?: { timeout?: Duration; default?: T }): Promise<T>;
   /** Sends a signal to the run with this id. Throws `StepFailed` if none is running. */
   send<S extends Signal<unknown> | string>(id: string, signal: S, ...value: SignalValue<S>): Promise<void>;
-  /** Asks the run with this id to cancel, and does not wait for its end. Throws `StepFailed` if there is no such run. */
+  /** Asks the run with this id to cancel, and does not wait for its end. Throws `StepFailed` if there is no such run, unless it is a call. */
   cancel(id: string): Promise<void>;
   /**
    * As `Promise.race`, but it cancels the losers, and waits until their work has ended.

@@ -3,6 +3,7 @@
 import { RunFailed, StepFailed } from "../errors";
 import { ending, errorOf } from "../wire/failures";
 import { STATE_NAME, STREAM_SIGNAL } from "../wire/names";
+import { isCallId } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { newContext } from "./context";
@@ -176,6 +177,9 @@ const HANDLERS: Handlers = {
   externalWorkflowExecutionCancelRequested: (run, event) => ended(run, event.initiatedEventId)?.end(),
   requestCancelExternalWorkflowExecutionFailed(run, event) {
     const request = ended(run, event.initiatedEventId);
+    const isMissing = event.cause === api.CancelExternalWorkflowExecutionFailedCause.EXTERNAL_WORKFLOW_EXECUTION_NOT_FOUND;
+    // A state may keep the id of a delayed call for longer than the server keeps the ended call.
+    if (isMissing && isCallId(event.workflowExecution.workflowId)) return request?.end();
     const reason = words(api.CancelExternalWorkflowExecutionFailedCause[event.cause]);
     const failure = ending(
       "NotDelivered",

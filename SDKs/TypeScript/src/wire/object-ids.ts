@@ -24,6 +24,10 @@ export function objectIdOf(className: string, key: string): string {
   return `${PREFIX}${className}/${key.replace(/[%/]/g, encodeURIComponent)}`;
 }
 
+export function isCallId(workflowId: string): boolean {
+  return workflowId.startsWith(PREFIX) && workflowId.slice(PREFIX.length).split("/").length > 2;
+}
+
 /** None unless a run with this id and type is a call. */
 export function calledKey(workflowId: string, className: string): string | undefined {
   if (!workflowId.startsWith(PREFIX) || !workflowId.startsWith(`${className}/`, PREFIX.length)) return undefined;

@@ -202,6 +202,13 @@ async function served(t, app, options) {
   return environment;
 }
 
+test("a key that is no integer is shown", async (t) => {
+  const app = new App("keys");
+  const fn = app.function("fn", async () => {}, { key: () => 1.5 });
+  await served(t, app);
+  await rejects(fn.start(), /the key of fn is 1\.5/);
+});
+
 test("a query of a paused run throws", async (t) => {
   const app = new App("queries");
   const fn = app.function("fn", async (ctx) => ctx.onQuery("owed", () => 500) ?? ctx.receive("end"));

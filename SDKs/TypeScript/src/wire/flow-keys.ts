@@ -11,8 +11,8 @@ const KEY_BYTE_COUNT_MAX = 64;
 
 export function keyText(key: unknown, functionName: string): string {
   if (typeof key !== "string" && typeof key !== "bigint" && !Number.isSafeInteger(key)) {
-    const kind = key === null ? "null" : typeof key;
-    throw new UsageError(`the key of ${functionName} is of the type ${kind}: return a string or an integer`);
+    const shown = typeof key === "number" ? key : `of the type ${key === null ? "null" : typeof key}`;
+    throw new UsageError(`the key of ${functionName} is ${shown}: return a string, a safe integer or a bigint`);
   }
   const data = Buffer.from(String(key));
   const fits = data.length <= KEY_BYTE_COUNT_MAX && !data.includes(0);

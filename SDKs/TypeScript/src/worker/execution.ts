@@ -30,7 +30,8 @@ const KEY_REMEDY =
   "To continue this run, deploy a body that uses a key of its own and run 'raftoral step retry', " +
   "or see to the effect yourself and run 'raftoral step complete'. Guard a new name with ctx.patched";
 const LOSS_REMEDY =
-  "Without it, the attempt counts as lost, and its step is retried, fails or pauses. " +
+  "If the run has ended, as by a termination, nothing follows. " +
+  "Otherwise the attempt counts as lost, and its step is retried, fails or pauses. " +
   "Check the run with 'raftoral workflow describe', and answer a paused step with 'raftoral step'";
 // With this entry in its retry policy, the server leaves the timeout of an attempt to the worker.
 const OWN_TIMEOUT_ENTRY = "RaftoralOnTimeout:wait";

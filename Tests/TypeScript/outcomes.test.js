@@ -127,6 +127,15 @@ test("a race stalls rather than drop one of two completed calls, and its remedy 
   equal(await play((ctx) => ctx.race([book("a"), book("b")]), "0 Completed", "1 Completed", "2 Completed"), "a,b,undo-b: a");
 });
 
+test("a compensation cannot share its id with a call", async () => {
+  const target = add.of("a").options({ id: "pay" });
+  const after = (undo) => (ctx) => ctx.saga((ctx) => ctx.child(target, 1).then(() => ctx.undoCall(undo, -1)));
+  const before = (ctx) => ctx.saga(async (ctx) => ctx.undoCall(target, -1) ?? ctx.child(target, 1));
+  await rejects(play(after(target), "0 Completed"), /its own id/);
+  await rejects(play(before), /its own id/);
+  equal(await play(after(add.of("b").options({ id: "pay" })), "0 Completed"), "a: Completed");
+});
+
 function granted(state) {
   const run = new OneRun([], "raftoral/object/Box/key/id", { workflowType: { name: "Box" }, input: pack("do") });
   run.add("workflowExecutionSignaled", { signalName: "raftoral/state", input: state });

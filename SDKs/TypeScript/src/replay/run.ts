@@ -37,6 +37,8 @@ export class Run extends RunState {
   holder?: Holder;
   /** The objects whose keys it or a waiting ancestor holds. */
   heldKeys?: string[];
+  /** The ids of its calls of objects, and whether each is that of a compensation. */
+  callIds?: Map<string, boolean>;
   private stateMarker?: Init<api.Command>;
   private maps?: MapState;
   /** The id by which its parent knows it, also after a reset. */

@@ -37,6 +37,18 @@ export class PlannedCall {
     readonly purpose: Purpose,
   ) {
     this.input = fn.inputOf(run.store(args, `the input of ${fn.name}`, STRICT));
+    if (fn.chosen.id) this.claim(fn.callFields(fn.chosen.id, this.input));
+  }
+
+  /** An id acts once, so a compensation with the id of a call would only get that call's outcome. */
+  private claim({ workflowId = "" }: { workflowId?: string }): void {
+    const [run, isUndo] = [this.run, this.purpose === "undo"];
+    run.callIds ??= new Map();
+    if (run.callIds.get(workflowId) === !isUndo)
+      run.refuse(
+        `a call and a compensation share the id '${workflowId}', which acts once: give ctx.undoCall its own id, or none`,
+      );
+    run.callIds.set(workflowId, isUndo);
   }
 
   /** The run after a reset derives the same ids, and so joins its calls. */
@@ -50,6 +62,7 @@ export class PlannedCall {
     if (delay) header.fields[DELAY_HEADER] = put(Math.min(Math.max(Math.ceil(milliseconds(delay)), 0), Number.MAX_SAFE_INTEGER));
     this.keys = uuid5(run.originalId, keys);
     const fields = fn.callFields(id ?? this.keys, input);
+    this.claim(fields);
     const parentClosePolicy = isAwaited ? ParentClosePolicy.TERMINATE : ParentClosePolicy.ABANDON;
     return {
       commandType: CommandType.START_CHILD_WORKFLOW_EXECUTION,

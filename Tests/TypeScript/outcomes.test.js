@@ -136,6 +136,21 @@ test("a compensation cannot share its id with a call", async () => {
   equal(await play(after(add.of("b").options({ id: "pay" })), "0 Completed"), "a: Completed");
 });
 
+test("the order of an argument's keys does not change a call", async () => {
+  const caller = (value) => callerOf((ctx) => ctx.child(add.of("a"), value));
+  const [one, equalOne, other] = [
+    { a: 1n, b: [{ c: 2, d: 3 }] },
+    { b: [{ d: 3, c: 2 }], a: 1n },
+    { a: 1n, b: [{ c: 3, d: 2 }] },
+  ];
+  const runs = [new OneRun(), new OneRun(), new OneRun()];
+  for (const [index, value] of [one, equalOne, other].entries()) await advance(runs[index], caller(value));
+  const ids = runs.map((run) => callsOf(run)[0].workflowId);
+  equal(ids[0], ids[1]);
+  differs(ids[0], ids[2]);
+  await advance(runs[0], caller(equalOne));
+});
+
 function granted(state) {
   const run = new OneRun([], "raftoral/object/Box/key/id", { workflowType: { name: "Box" }, input: pack("do") });
   run.add("workflowExecutionSignaled", { signalName: "raftoral/state", input: state });

@@ -4,6 +4,7 @@ import { RunFailed } from "../../errors";
 import { KEYS_HEADER } from "../../wire/codec";
 import { milliseconds } from "../../wire/durations";
 import { ending, errorOf } from "../../wire/failures";
+import { isRecord } from "../../wire/json";
 import type { Model } from "../../wire/models";
 import { DELAY_HEADER, FORMAT_HEADER } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
@@ -22,6 +23,18 @@ type Purpose = "await" | "start" | "undo";
 /** A bundle may have two copies of this package, so the class does not decide. */
 export function isCallable(fn: unknown): fn is Callable {
   return typeof (fn as Callable | undefined)?.objectId === "string";
+}
+
+function withSortedKeys(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withSortedKeys);
+  if (!isRecord(value)) return value;
+  const keys = Object.keys(value).sort();
+  return Object.fromEntries(keys.map((key) => [key, withSortedKeys(value[key])]));
+}
+
+/** Equal arguments make the same call, whatever the order of their keys. */
+function digestOfValues(input: Payloads): string {
+  return digest(STRICT.pack(STRICT.unpackAll(input).map(withSortedKeys), "the input of a call"));
 }
 
 /** It packs the arguments at once, because a compensation begins later. */
@@ -56,7 +69,7 @@ export class PlannedCall {
     const { run, fn, input } = this;
     const { id, delay } = fn.chosen;
     const isAwaited = this.purpose !== "start";
-    const keys = run.nextId(`keys ${this.name} ${id ?? ""} ${digest(input)}`);
+    const keys = run.nextId(`keys ${this.name} ${id ?? ""} ${digestOfValues(input)}`);
     const header = run.headerFor(keys, isAwaited);
     header.fields[FORMAT_HEADER] = put(true);
     if (delay) header.fields[DELAY_HEADER] = put(Math.min(Math.max(Math.ceil(milliseconds(delay)), 0), Number.MAX_SAFE_INTEGER));

@@ -154,7 +154,7 @@ def test_wrong_declarations_are_refused():
         "two methods": lambda: carts.method(body),
         "remote_method": lambda: app.remote_object("Cart", queue="other").method(body),
         "timeout of a call is None": lambda: bound.options(timeout=None),
-        "option reuse": lambda: bound.options(reuse=True),
+        "no option 'reuse'": lambda: bound.options(reuse=True),
         "the id of a call": lambda: bound.options(id="x" * 1_000),
         "ctx.clear": lambda: carts._state.write(None),
     }.items():

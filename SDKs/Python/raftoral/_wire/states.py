@@ -6,6 +6,7 @@ from typing import Any
 from .._errors import Unfit, Unstorable
 from . import schema as pb
 from .rules import STRICT, Pins, admits
+from .stored.alterations import Alterations
 from .stored.building import problem_of
 from .stored.hints import hint_of
 from .stored.removals import REMEDY
@@ -17,6 +18,7 @@ from .values import NOTES_KEY, pack
 STATE_BYTE_COUNT_MAX = 1 << 20
 # Pydantic's errors for constraints. Other validators may depend on the clock, or on the form of their input.
 _CONSTRAINTS = "greater_than", "less_than", "multiple_of", "too_", "string_too_", "string_pattern", "decimal_max", "decimal_whole"
+_ALTERATION_REMEDY = "restore the former names and types of its classes, or let a validator fill a new field from this one"
 
 
 class StateType:
@@ -45,6 +47,7 @@ class StateType:
         except Unfit as error:
             # A state outlives its runs, so the advice for other values would delete data.
             raise Unfit(str(error).replace(REMEDY, REPLAY_REMEDY)) from None
+        self.refuse_alteration(payload, value)
         # Another app may declare only the fields that it needs.
         if self.is_remote or not (hint := hint_of(self.hint)).records:
             return value, None
@@ -52,7 +55,28 @@ class StateType:
             unknown = UnknownFields(value, payload.data, payload.metadata.get(NOTES_KEY, b""), hint)
         except (Problem, ValueError) as problem:
             raise Unfit(f"{self.what} does not fit its type hint: {problem}") from None
+        # A serializer may alter what the reader has kept.
+        if unknown.unchanged != payload.data:
+            self.refuse_alteration(payload, self.rewritten(value))
         return value, unknown if unknown.owners or unknown.lost is not None else None
+
+    def rewritten(self, value: object) -> object:
+        """What the next call would read. A value that cannot be written is left to this call, which may repair it."""
+        try:
+            STRICT.put(value, payload := pb.Payload(), self.hint, self.what)
+            return STRICT.take(payload, self.hint, self.what)
+        except (Unstorable, Unfit):
+            return value
+
+    def refuse_alteration(self, payload: pb.Payload, value: object) -> None:
+        try:
+            self.check_kept(payload, value)
+        except Problem as problem:
+            raise Unfit(f"{self.what} does not fit its type hint: {problem}; {_ALTERATION_REMEDY}") from None
+
+    def check_kept(self, payload: pb.Payload, value: object) -> None:
+        if payload.metadata.get("encoding", b"").startswith(b"json/"):
+            Alterations(payload.metadata.get(NOTES_KEY, b""), may_omit_keys=self.is_remote).check(payload.data, value)
 
     def write(self, value: object, unknown: UnknownFields | None = None) -> pb.Payload:
         if not admits(self.hint, value, self.what):
@@ -61,6 +85,9 @@ class StateType:
         try:
             if (is_loose := b'"loose":true' in noted) or self.has_constraints:
                 self.validate(payload.data, is_loose)
+            if b'"hint":"converts"' in noted:
+                # The next call would stall, which is not to blame.
+                self.check_kept(payload, STRICT.take(payload, self.hint, self.what))
             if unknown:
                 payload.data, payload.metadata[NOTES_KEY] = unknown.added_to(value, noted)
                 if not payload.metadata[NOTES_KEY]:

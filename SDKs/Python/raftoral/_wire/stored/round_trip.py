@@ -3,7 +3,6 @@
 import contextlib
 from collections import Counter
 from collections.abc import Iterator
-from decimal import Decimal, InvalidOperation
 from typing import Any
 
 from ..values import from_json
@@ -40,27 +39,9 @@ def _text_length(data: Any) -> int:
     return sum(map(_text_length, data)) if isinstance(data, list) else len(data) if isinstance(data, str) else 0
 
 
-def _is_narrowed(stored: Any, again: Any) -> bool:
-    """Whether a float has rounded another kind of number, or a set has dropped repeated items."""
-    if isinstance(stored, dict) and isinstance(again, dict):
-        return any(_is_narrowed(part, again.get(key)) for key, part in stored.items())
-    if isinstance(stored, list) and isinstance(again, list):
-        if len(again) < len(stored):
-            return len(again) == len(set(map(repr, stored)))
-        return sorted(map(repr, stored)) != sorted(map(repr, again)) and any(map(_is_narrowed, stored, again))
-    if isinstance(again, float) and isinstance(stored, str | int):
-        with contextlib.suppress(InvalidOperation):
-            return Decimal(stored) != Decimal(repr(again))
-    return False
-
-
 def losses(stored: Any, again: Any, hint: Hint, located: dict[int, Found], path: Path = ()) -> Iterator[Path]:
     """What `again` lacks of the records in `stored`. `located` has the known records, by the id of their stored data."""
-    if stored == again:
-        return
-    if not hint.records:
-        if _is_narrowed(stored, again):
-            yield path
+    if stored == again or not hint.records:
         return
     found = located.get(id(stored))
     if found and isinstance(again, dict) and again.keys() & found.record.name_of.keys():

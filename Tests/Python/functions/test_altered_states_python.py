@@ -123,3 +123,10 @@ def test_a_call_cannot_store_what_the_next_one_would_alter():
     assert json.loads(call(cart, stored(cart()), lambda one: one.items.append({"name": "tea"})).data) == {"items": [{"name": "tea"}]}
     with pytest.raises(raftoral.UsageError, match="cannot be stored.*name would lose"):
         call(cart, stored(cart()), lambda one: one.items.append({"name": "Tea"}))
+
+
+@pytest.mark.parametrize("value", [-1, "many"])
+def test_binary_bytes_are_not_blamed_for_another_field(value):
+    cart = model("Cart", logo=(bytes, b"\xff"), stock=(pydantic.NonNegativeInt, 0))
+    with pytest.raises(raftoral.UsageError, match=r"cannot be stored.*value\.stock"):
+        call(cart, stored(cart()), lambda one: setattr(one, "stock", value))

@@ -108,6 +108,6 @@ class StateType:
                 hint.adapter.validate_json(data, by_name=True)
         except Exception as error:  # noqa: BLE001
             if is_loose or any(one["type"].startswith(_CONSTRAINTS) for one in getattr(error, "errors", list)()):
-                raise problem_of(error, hint) from None
+                raise problem_of(error, hint, _CONSTRAINTS) from None
         if is_loose:
             raise Problem("has a field that does not fit its type hint")

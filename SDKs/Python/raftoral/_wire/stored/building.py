@@ -29,9 +29,15 @@ class Entries:
         self.inexact: list[str] = []
 
 
-def problem_of(error: Exception, hint: Hint) -> Problem:
+def _is_about_binary(error: dict[str, Any]) -> bool:
+    """Pydantic cannot read the form of binary bytes, although they are right."""
+    return error["type"] == "bytes_type" and isinstance(given := error.get("input"), dict) and given.keys() == {"base64"}
+
+
+def problem_of(error: Exception, hint: Hint, preferred: tuple[str, ...] = ()) -> Problem:
+    """`preferred` has the beginnings of those types of pydantic's errors that the caller is about."""
     if isinstance(error, ValueError) and callable(errors := getattr(error, "errors", None)):
-        first = errors()[0]
+        first = min(errors(), key=lambda one: (not one["type"].startswith(preferred), _is_about_binary(one)))
         path = list(first["loc"])
         # Pydantic puts this mark after a key that it refuses.
         if "[key]" in path[1:]:

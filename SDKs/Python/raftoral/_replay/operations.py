@@ -209,6 +209,8 @@ class CompensatingCall(NamedTuple):
 class Child(Operation):
     workflow_id = ""
     is_awaited, is_started = True, False
+    # Its `note_record` compares the arguments, so `Order` does not.
+    checks_own_record = False
     refusal_remedy = "a child can take a used id only after its run has ended, with the option reuse"
 
     def chosen_id(self, workflow_id: str) -> str:

@@ -30,7 +30,7 @@ def _of_input(packed: pb.Payloads, *target: str) -> bytes:
 
 
 def _of_child(child: Child, packed: pb.Payloads, workflow_id: str) -> bytes:
-    return _of_input(packed, child.chosen_id(workflow_id))
+    return b"" if child.checks_own_record else _of_input(packed, child.chosen_id(workflow_id))
 
 
 def _asked(operation: Operation) -> bytes:

@@ -11,13 +11,14 @@ from ..._wire.codec import KEYS_HEADER
 from ..._wire.failures import ending, error_of
 from ..._wire.messages import command, duration
 from ..._wire.object_ids import Callee
-from ..._wire.rules import STRICT, digest
+from ..._wire.rules import STRICT
 from ..definitions import Definition
 from ..ids import well_formed
 from ..loop import Future, Task
 from ..operations import Child
 from ..run import Run
 from ..state import changed
+from .identity import identity
 
 _DELAY_HEADER = "raftoral-delay"
 
@@ -27,21 +28,19 @@ class ObjectCall(Child):
 
     run: Run
     refusal_remedy = "check the quotas of the namespace, and that no ordinary workflow has this id"
+    checks_own_record = True
     # A scope of anyio repeats its cancellation by itself.
     is_in_cancelled_scope = False
 
-    def __init__(self, run: Run, operation_id: str, callee: Callee, start: pb.Command, has_derived_id: bool) -> None:
+    def __init__(self, run: Run, operation_id: str, callee: Callee, start: pb.Command) -> None:
         super().__init__(run, operation_id, callee.method)
-        self.callee, self.command, self.has_derived_id = callee, start, has_derived_id
+        self.callee, self.command = callee, start
         attributes = start.start_child_workflow_execution_command_attributes
         self.workflow_id = attributes.workflow_id
         self.keys = values.take(attributes.header.fields[KEYS_HEADER])
         self.is_awaited = attributes.parent_close_policy != pb.PARENT_CLOSE_POLICY_ABANDON
         # The cancelled tasks that wait for it, from the innermost, with their `cancelling()` after the first request.
         self.levels: dict[Task, int] = {}
-
-    def chosen_id(self, workflow_id: str) -> str:
-        return "" if self.has_derived_id else workflow_id
 
     def note_record(self, workflow_id: str, header: pb.Header) -> None:
         """With other arguments it may be another call, which would never act. Its keys derive from them, and from a chosen id."""
@@ -88,7 +87,7 @@ def prepare_call(
         run.host.check_payload(whole := callee.input(packed), what)
     except Exception as error:  # noqa: BLE001
         run.stall(error)
-    source = f"keys {name} {options.get('id', '')} {digest(method._parameters, args, kwargs, packed)}"
+    source = f"keys {name} {options.get('id', '')} {identity(method._parameters, args, kwargs, packed)}"
     header = run.header_for(keys_name := run.next_id(source), True, is_awaited)
     if "delay" in options:
         span = duration(options["delay"])
@@ -101,4 +100,4 @@ def prepare_call(
     )  # fmt: skip
     if run.host.observer:
         run.host.observer(run, operation_id, (options.get("id"), args, kwargs))
-    return functools.partial(ObjectCall, run, operation_id, callee, start, "id" not in options)
+    return functools.partial(ObjectCall, run, operation_id, callee, start)

@@ -74,6 +74,11 @@ def is_as_completed(caller: FrameType) -> bool:
     return False
 
 
+def is_wait_for(caller: FrameType) -> bool:
+    """For a caller of `create_future`. Before Python 3.12, `wait_for` runs its coroutine in a task, and awaits that future."""
+    return caller.f_globals is _TASKS_GLOBALS and caller.f_code.co_name in ("wait_for", "_cancel_and_wait")
+
+
 def kind_of_wait(caller: FrameType) -> Literal["queue", "race"] | None:
     """For a caller of `create_future` whose outcome depends on the order of results."""
     if not _module(caller).startswith("asyncio."):

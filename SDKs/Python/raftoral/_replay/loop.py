@@ -3,6 +3,7 @@
 import asyncio
 import collections
 import contextvars
+import functools
 import gc
 import itertools
 import threading
@@ -84,6 +85,8 @@ class Task(asyncio.Task[Any]):
         if self.scopes and internals.awaits_task(callback) and isinstance(waiter := asyncio.current_task(self.get_loop()), Task):
             around = set(waiter.current_scopes())
             self.waiter_scopes = around if self.waiter_scopes is None else around & self.waiter_scopes
+        if isinstance(callback, functools.partial) and callback.args and isinstance(relay := callback.args[0], Relay):
+            relay.task = self
         if not self.group_host:
             self.group_host = internals.host_of_group(frame_at(1))
         asyncio.Task.add_done_callback(self, callback, context=contextvars.copy_context() if context is None else context)
@@ -115,11 +118,17 @@ class Task(asyncio.Task[Any]):
         self.tell_awaited(self.cancelling(), canceller == "anyio")
         return is_cancelled
 
+    def awaited(self) -> object:
+        """What it waits for, directly or through other tasks. Those may wait for each other."""
+        future: object = self
+        seen = set()
+        while isinstance(task := future.task if isinstance(future, Relay) else future, Task) and task not in seen:
+            seen.add(task)
+            future = internals.awaited_future(task)
+        return future
+
     def tell_awaited(self, level: int, is_by_scope: bool) -> None:
-        awaited = internals.awaited_future(self)
-        while isinstance(awaited, Task):
-            awaited = internals.awaited_future(awaited)
-        if isinstance(awaited, Future):
+        if isinstance(awaited := self.awaited(), Future):
             awaited.note_cancelled_waiter(self, level, is_by_scope)
 
     def __hash__(self) -> int:
@@ -128,6 +137,8 @@ class Task(asyncio.Task[Any]):
 
 class Future(asyncio.Future[Any]):
     __slots__ = ("serial",)
+    # Its waiter gets its result even after a cancellation.
+    outlasts_cancellation = False
 
     def __init__(self, loop: "RunLoop") -> None:
         asyncio.Future.__init__(self, loop=loop)
@@ -138,6 +149,34 @@ class Future(asyncio.Future[Any]):
 
     def __hash__(self) -> int:
         return self.serial
+
+
+class Relay(Future):
+    """What `wait_for` awaits in place of its task. If it were cancelled, that would drop the task's result.
+
+    So during the call of an object, it passes a cancellation on and ends with the task, as a plain `await` does.
+    """
+
+    task: Task | None = None
+    # The arguments of the cancellation that it has passed on.
+    cancellation: tuple[Any] | None = None
+
+    def cancel(self, msg: Any = None) -> bool:
+        if not self.task or self.task.done() or self.done():
+            return super().cancel(msg)
+        if self.cancellation or isinstance(awaited := self.task.awaited(), Future) and awaited.outlasts_cancellation:
+            self.cancellation = (msg,)
+            return self.task.cancel(msg)
+        return super().cancel(msg)
+
+    def set_result(self, result: Any, /) -> None:
+        """After a cancellation, the timeout of `wait_for` no longer counts."""
+        if not (self.task and self.cancellation):
+            super().set_result(result)
+        elif self.task.cancelled():
+            super().cancel(*self.cancellation)
+        elif self.task.done():
+            super().set_result(result)
 
 
 # A type checker would demand all of its methods, most of which are about I/O.
@@ -325,7 +364,7 @@ class RunLoop(_FixedLoop):
         if kind := internals.kind_of_wait(frame_at(1)):
             current_task(self).has_raced = True
             current_task(self).reads_queue |= kind == "queue"
-        return Future(self)
+        return Relay(self) if internals.is_wait_for(frame_at(1)) else Future(self)
 
     def call_soon(self, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None) -> Handle:
         handle = Handle(callback, args, context)

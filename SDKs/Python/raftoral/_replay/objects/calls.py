@@ -29,6 +29,7 @@ class ObjectCall(Child):
     run: Run
     refusal_remedy = "check the quotas of the namespace, and that no ordinary workflow has this id"
     checks_own_record = True
+    outlasts_cancellation = True
     # A scope of anyio repeats its cancellation by itself.
     is_in_cancelled_scope = False
 

@@ -1,0 +1,92 @@
+"""What a Python caller learns under timeouts, pauses and rollbacks, and which mistakes stall it."""
+
+import asyncio
+import contextlib
+import dataclasses
+import uuid
+
+import anyio
+import pytest
+import raftoral
+
+from functions.sites import needs_raftoral
+from functions.test_object_tasks_python import Shop, until
+
+pytestmark = needs_raftoral
+
+
+@pytest.fixture
+def shop(address):
+    return Shop(address, is_strict=True)
+
+
+def stall(shop, function, caplog, words):
+    """Returns the items of the cart once the function has stalled or ended."""
+
+    async def work():
+        run = await function.start()
+        while words not in caplog.text:
+            assert await run.status() == "running"
+        return (await shop.carts.read("ada")).items
+
+    return shop.run(work)
+
+
+async def in_timeout(work):
+    async with asyncio.timeout(0.5):
+        return await work
+
+
+async def in_anyio(work):
+    with anyio.fail_after(0.5):
+        return await work
+
+
+LIMITS = {
+    "timeout": in_timeout,
+    "anyio": in_anyio,
+    "wait_for": lambda work: asyncio.wait_for(work, 0.5),
+    "timeout of a task": lambda work: in_timeout(asyncio.ensure_future(work)),
+    "timeout of wait_for": lambda work: in_timeout(asyncio.wait_for(work, 3600)),
+    "anyio of wait_for": lambda work: in_anyio(asyncio.wait_for(work, 3600)),
+    "wait_for of wait_for": lambda work: asyncio.wait_for(asyncio.wait_for(work, 3600), 0.5),
+    "timeout of an expired wait_for": lambda work: in_timeout(asyncio.wait_for(work, 0.4)),
+}
+
+
+@pytest.mark.parametrize("ending", ["completes", "is cancelled", "waits again"])
+@pytest.mark.parametrize("limit", LIMITS)
+def test_a_saga_under_a_timeout_returns_its_result_or_is_undone(shop, limit, ending, cache_size):
+    @shop.carts.method
+    async def slow(ctx) -> None:
+        with contextlib.suppress(*[asyncio.CancelledError] * (ending != "is cancelled")):
+            await ctx.receive("never")
+        await ctx.sleep(0.3)
+        ctx.state.items.append("credit")
+
+    async def transfer(ctx):
+        async with ctx.saga() as saga:
+            await ctx.child(shop.put, "debit")
+            saga.undo_call(shop.put, "refund")
+            await ctx.child(slow.of("bob"))
+            if ending == "waits again":
+                saga.undo_call(shop.put, "recall")
+                await ctx.receive("never")
+            return "moved"
+
+    @shop.app.function
+    async def hurry(ctx):
+        try:
+            outcome = await LIMITS[limit](transfer(ctx))
+        except TimeoutError:
+            outcome = "late"
+        await ctx.sleep(0.001)
+        return outcome, [item for key in ("ada", "bob") for item in (await ctx.read(shop.carts, key)).items]
+
+    async def work():
+        return tuple(await (await hurry.start()).result())
+
+    # A busy machine may reach the deadline before the last call has begun.
+    allowed = [("late", []), ("late", ["debit", "refund"])]
+    allowed.append(("moved", ["debit", "credit"]) if ending == "completes" else ("late", ["debit", "recall", "refund", "credit"]))
+    assert shop.run(work, cache=cache_size) in allowed

@@ -90,3 +90,18 @@ def test_a_saga_under_a_timeout_returns_its_result_or_is_undone(shop, limit, end
     allowed = [("late", []), ("late", ["debit", "refund"])]
     allowed.append(("moved", ["debit", "credit"]) if ending == "completes" else ("late", ["debit", "recall", "refund", "credit"]))
     assert shop.run(work, cache=cache_size) in allowed
+
+
+@pytest.mark.parametrize("is_undo_first", [False, True])
+def test_a_compensation_cannot_have_the_id_of_a_call(shop, caplog, is_undo_first):
+    @shop.app.function
+    async def order(ctx):
+        put = shop.put.options(id="pay-1")
+        async with ctx.saga() as saga:
+            if is_undo_first:
+                saga.undo_call(put, "no tea")
+            await ctx.child(put, "tea")
+            saga.undo_call(put, "no tea")
+            raise raftoral.Failed("declined")
+
+    assert stall(shop, order, caplog, "give undo_call another id") == ["tea"] * (not is_undo_first)

@@ -123,6 +123,11 @@ class Run(RunState):
         return MapState()
 
     @functools.cached_property
+    def call_kinds(self) -> dict[str, str]:
+        """By the chosen id of an object's call: whether the code has first given it to a "child" or to an "undo"."""
+        return {}
+
+    @functools.cached_property
     def pin_event_ids(self) -> dict[str, int]:
         return {}
 

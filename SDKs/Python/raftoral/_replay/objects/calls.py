@@ -83,6 +83,11 @@ def prepare_call(
     if is_awaited and callee.object_id in run.held_objects:
         reason = f"this run, or one that waits for it, holds '{callee.object_id}': use ctx.start_child, or call a plain function"
         raise error_of(RunFailed, title, ending("Deadlock", reason))
+    if "id" in options and run.call_kinds.setdefault(options["id"], kind) != kind:
+        run.refuse(
+            f"a call and a compensation both have the id '{options['id']}', so the later one would never act: "
+            "give undo_call another id, or none"
+        )
     try:
         packed = STRICT.pack_arguments(method._parameters, args, kwargs, what := f"the input of {title}")
         run.host.check_payload(whole := callee.input(packed), what)

@@ -105,3 +105,16 @@ def test_a_compensation_cannot_have_the_id_of_a_call(shop, caplog, is_undo_first
             raise raftoral.Failed("declined")
 
     assert stall(shop, order, caplog, "give undo_call another id") == ["tea"] * (not is_undo_first)
+
+
+def test_a_call_that_no_longer_exists_is_cancelled_as_an_ended_one(shop):
+    @shop.app.function
+    async def disarm(ctx):
+        await ctx.cancel(shop.put.handle("expired").id)
+        with pytest.raises(raftoral.StepFailed, match="NotDelivered"):
+            await ctx.cancel("nobody")
+
+    async def work():
+        await (await disarm.start()).result()
+
+    shop.run(work)

@@ -139,7 +139,10 @@ class Context(Calls):
         await signal
 
     async def cancel(self, id: str) -> None:
-        """Asks the run with this id to cancel, and does not wait for its end. Raises `StepFailed` if there is no such run."""
+        """Asks the run with this id to cancel, and does not wait for its end. Raises `StepFailed` if there is no such run.
+
+        A call of an object that no longer exists counts as ended.
+        """
         self._run.check_access()
         if not isinstance(id, str) or id in ("", self.id):
             self._run.refuse(f"ctx.cancel needs the id of another run, and has got {id!r}: to end this one, return or raise Failed")

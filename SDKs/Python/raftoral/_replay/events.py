@@ -8,6 +8,7 @@ from .._errors import Mismatch, RunFailed, StepFailed
 from .._wire import schema as pb
 from .._wire.failures import ending, error_of
 from .._wire.names import STATE_NAME, STREAM_SIGNAL
+from .._wire.object_ids import is_call_id
 from . import progress
 from .context import Context
 from .formats import rules_of
@@ -182,7 +183,13 @@ def _cancel_sent(run: Run, event: pb.ExternalWorkflowExecutionCancelRequestedEve
 
 @_on("request_cancel_external_workflow_execution_failed")
 def _cancel_failed(run: Run, event: pb.RequestCancelExternalWorkflowExecutionFailedEventAttributes, _: int) -> None:
-    if request := run.recorded.pop(event.initiated_event_id, None):
+    if not (request := run.recorded.pop(event.initiated_event_id, None)):
+        return
+    is_missing = event.cause == pb.CANCEL_EXTERNAL_WORKFLOW_EXECUTION_FAILED_CAUSE_EXTERNAL_WORKFLOW_EXECUTION_NOT_FOUND
+    # A state may keep the id of a delayed call for longer than the server keeps the ended call.
+    if is_missing and is_call_id(event.workflow_execution.workflow_id):
+        request.end()
+    else:
         message = f"'{event.workflow_execution.workflow_id}' has not got the request to cancel: {_refusal(event)}"
         request.end(error=error_of(StepFailed, request.id, ending("NotDelivered", message)))
 

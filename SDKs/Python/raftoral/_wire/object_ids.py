@@ -35,6 +35,10 @@ def key_in(workflow_id: str, class_name: str) -> str | None:
     return workflow_id[len(prefix) :].partition("/")[0].replace("%2F", "/").replace("%25", "%")
 
 
+def is_call_id(workflow_id: str) -> bool:
+    return workflow_id.startswith(_PREFIX) and workflow_id.removeprefix(_PREFIX).count("/") >= 2
+
+
 class Callee(NamedTuple):
     """A method of one object."""
 

@@ -118,3 +118,19 @@ def test_a_call_that_no_longer_exists_is_cancelled_as_an_ended_one(shop):
         await (await disarm.start()).result()
 
     shop.run(work)
+
+
+def test_a_query_of_a_paused_run_raises(shop, processes):
+    @shop.app.function
+    async def wait(ctx):
+        ctx.on_query("count", lambda: 1)
+        await ctx.receive("never")
+
+    async def work():
+        run = await wait.start()
+        assert await run.query("count") == 1
+        await asyncio.to_thread(processes.run, "workflow", "pause", run.id, "--address", shop.address)
+        with pytest.raises(raftoral.CallError, match="FAILED_PRECONDITION.*is paused"):
+            await run.query("count")
+
+    shop.run(work)

@@ -164,6 +164,10 @@ class Handle(Generic[R_co]):
         """Calls the handler set by `Context.on_query`, and returns its response as `type`. A worker must be running."""
         query = pb.WorkflowQuery(query_type=name, query_args=self._rules.pack_all(args, f"the query {name}"))
         answer = await self._client.call(pb.QueryWorkflow, pb.QueryWorkflowRequest(execution={"workflow_id": self.id}, query=query))
+        # The request has no condition for a rejection, so only a pause causes one.
+        if answer.HasField("query_rejected"):
+            message = f"'{self.id}' is paused, so it cannot answer queries: continue it with 'raftoral workflow unpause'"
+            raise CallError("FAILED_PRECONDITION", message)
         return self._rules.unpack(answer.query_result, type, f"the answer to the query {name}")
 
     async def update(self, name: str, *args: object, type: Any = Any, id: str | None = None) -> Any:

@@ -134,3 +134,14 @@ def test_a_query_of_a_paused_run_raises(shop, processes):
             await run.query("count")
 
     shop.run(work)
+
+
+@pytest.mark.parametrize(("is_strict", "name"), [(False, "RaftoralKey"), (True, "WorkflowId")])
+def test_a_reserved_attribute_stalls(address, caplog, is_strict, name):
+    shop = Shop(address, is_strict)
+
+    @shop.app.function
+    async def label(ctx):
+        ctx.set_attributes(**{name: "ada"})
+
+    stall(shop, label, caplog, "has a reserved name")

@@ -14,6 +14,7 @@ from uuid import UUID
 from .._errors import TimedOut
 from .._wire import schema as pb
 from .._wire import values
+from .._wire.attributes import reserved_refusal
 from .._wire.messages import Duration, command, seconds
 from .._wire.rules import digest
 from . import results
@@ -233,9 +234,13 @@ class Context(Calls):
         self._run.allows_new_arguments = True
 
     def set_attributes(self, **attributes: str | float | bool | datetime | list[str] | None) -> None:
-        """Sets search attributes, which list filters can match. None removes one."""
+        """Sets search attributes, which list filters can match. None removes one. A reserved name stalls the run."""
         run = self._run
         run.check_access()
+        # Programs of release 0.5 may set the other reserved names, which change nothing about a run.
+        checked = [name for name in attributes if run.rules.is_strict or name.startswith("Raftoral")]
+        if not run.is_replaying and (refusal := reserved_refusal(checked)):
+            run.refuse(refusal)
         fields = {}
         for name, value in attributes.items():
             data = values.to_json(value.astimezone(UTC).isoformat() if isinstance(value, datetime) else value)

@@ -3,7 +3,7 @@
 import json
 import math
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, TypeAlias
 
 from .._errors import UsageError
@@ -40,10 +40,15 @@ def _check(attributes: Attributes) -> None:
             raise UsageError(f"the attribute {name!r} is {value!r:.100}: give a string, a 64-bit number, a bool or a list of strings")
 
 
+def reserved_refusal(names: Iterable[str]) -> str | None:
+    reserved = next(filter(_RESERVED.match, names), None)
+    return reserved and f"the attribute {reserved!r} has a reserved name: choose another one"
+
+
 def pack_attributes(attributes: Attributes) -> dict[str, pb.Payload]:
     _check(attributes)
-    if reserved := next(filter(_RESERVED.match, attributes), None):
-        raise UsageError(f"the attribute {reserved!r} has a reserved name: choose another one")
+    if refusal := reserved_refusal(attributes):
+        raise UsageError(refusal)
     return {
         name: pb.Payload(metadata={"encoding": b"json/plain"}, data=json.dumps(value, ensure_ascii=False).encode())
         for name, value in attributes.items()

@@ -145,3 +145,40 @@ def test_a_reserved_attribute_stalls(address, caplog, is_strict, name):
         ctx.set_attributes(**{name: "ada"})
 
     stall(shop, label, caplog, "has a reserved name")
+
+
+@pytest.mark.parametrize("writer", [None, "old", "new"])
+def test_a_rollback_stalls_a_call_that_has_changed_a_newer_field(address, caplog, writer):
+    queue, waiting = uuid.uuid4().hex, []
+
+    def release(name):
+        shop = Shop(address)
+        shop.app = raftoral.App(queue)
+        state = dataclasses.make_dataclass("Balance", [("cents", int, 0), *[("points", int, 0)] * (name == "new")])
+
+        @shop.app.object(queue, state).method
+        async def add(ctx, waits: bool) -> None:
+            ctx.state.cents += 1
+            if name == "new":
+                ctx.state.points += 1
+            if waits:
+                await ctx.step(waiting.append, True)
+                await ctx.receive("go")
+
+        shop.add = add.of("ada")
+        return shop
+
+    async def begin():
+        await new.add.options(id="running").start(True)
+        await until(lambda: waiting)
+
+    async def resume():
+        await (run := old.add.handle("running")).signal("go")
+        while "deploy the newer code again" not in caplog.text:
+            assert await run.status() == "running"
+
+    old, new = release("old"), release("new")
+    if first := {"old": old, "new": new}.get(writer):
+        first.run(lambda: first.add.call(False))
+    new.run(begin)
+    old.run(resume)

@@ -9,10 +9,10 @@ from .rules import STRICT, Pins, admits
 from .stored.alterations import Alterations
 from .stored.building import problem_of
 from .stored.hints import hint_of
-from .stored.removals import REMEDY
+from .stored.removals import REMEDY, retired
 from .stored.shapes import Problem
 from .stored.unknown import REPLAY_REMEDY, UnknownFields
-from .values import NOTES_KEY, pack
+from .values import NOTES_KEY, pack, take
 
 # A state with its notes, before and after the codec.
 STATE_BYTE_COUNT_MAX = 1 << 20
@@ -59,6 +59,15 @@ class StateType:
         if unknown.unchanged != payload.data:
             self.refuse_alteration(payload, self.rewritten(value))
         return value, unknown if unknown.owners or unknown.lost is not None else None
+
+    def check_defaults(self, pin: pb.Payload | None) -> None:
+        """A call may also have changed a field that the stored state lacks. The pin of its first read names those."""
+        if pin is None:
+            return
+        records = [one.record for one in hint_of(self.hint).records if one.record]
+        known = {name for record in records for name in (*record.name_of, *record.derived, *retired(record.cls))}
+        if lacking := set(take(pin).get("absent", ())) - known:
+            raise Unfit(f"the call has seen {self.what} with the field {min(lacking)!r}, which the code now lacks; {REPLAY_REMEDY}")
 
     def rewritten(self, value: object) -> object:
         """What the next call would read. A value that cannot be written is left to this call, which may repair it."""

@@ -102,6 +102,7 @@ class Holder:
             self.renew(run)
         else:
             self.state, self.unknown = self.type.read(self.stored, run, "state")
+            self.type.check_defaults(run.pinned("state"))
         return self.method._body(context, *args, **kwargs)
 
     def arguments(self, run: RunState, packed: pb.Payloads) -> tuple[list[Any], dict[str, Any]]:

@@ -35,7 +35,8 @@ _STATE_REMEDY = (
     "deploy a step that returns the value for the method to store, and run 'raftoral step retry'"
 )
 _LOSS_REMEDY = (
-    "Without it, the attempt counts as lost, and its step is retried, fails or pauses. "
+    "If the run has ended, as by a termination, nothing follows. "
+    "Otherwise the attempt counts as lost, and its step is retried, fails or pauses. "
     "Check the run with 'raftoral workflow describe', and answer a paused step with 'raftoral step'"
 )
 # With this entry in its retry policy, the server leaves the timeout of an attempt to the worker.

@@ -46,6 +46,14 @@ final class BadDayTests: XCTestCase {
         try check(nodes: 1, ["0 slowDisks all 5000 plain"])
     }
 
+    func testShortPollsGetTasksFromASlowShard() {
+        var options = SimulationOptions(seed: 970_100_281)
+        options.drawPlan()
+        XCTAssertEqual(options.plan?.has("slowDisks"), true)
+        XCTAssertEqual(options.plan?.shardCount, 3)
+        XCTAssertNil(simulate(options).violation)
+    }
+
     func testASlowLeaderRenewsTheLeasesOfRunsThatAreNotInMemory() throws {
         let functions = (1...30).map { "\($0 * 10) function plain retried 20000" }
         try check(nodes: 3, functions + ["5000 slowDisks followers 5000 plain"])

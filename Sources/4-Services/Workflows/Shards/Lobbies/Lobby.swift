@@ -19,9 +19,9 @@ import RaftoralTransport
 ///   notice, and keep `TaskOffer`. The leader invites the lobbies that this passes over to park a poll, too.
 /// - A lobby never recalls a visit. A poll whose answer is lost returns to the same shard, where `RecentTasks` has its
 ///   task. If a split has taken the run meanwhile, `TaskReturns` requeues the task in the new shard.
-/// - After 2 s a visit continues without its poll, which is then free for other shards. A task that still comes goes to
-///   any poll of the lobby, or returns to its shard after 1 s. For each such visit, one poll stays away from that
-///   shard.
+/// - After 2 s, or shortly before the poll's deadline, a visit continues without its poll, which is then free for other
+///   shards. A task that still comes goes to any poll of the lobby, or returns to its shard after 1 s. For each such
+///   visit, one poll stays away from that shard.
 /// - Each notice says where its shard ends, so a lobby finds a new shard without the map.
 ///
 /// Rejected: One call for all queues of a node needs fewer streams, but also its own protocol for workers, versions and
@@ -37,6 +37,8 @@ final class Lobby {
     static let openingMillisecondsMax: UInt64 = 500
     /// How long a poll waits for a shard that does not answer. Then it is free for the tasks of the other shards.
     static let visitMillisecondsMax: UInt64 = 2_000
+    /// How long a visit waits for a shard with slow disks, even if its poll has less time.
+    private static let handOutMilliseconds: UInt64 = 30_000
     /// How long a task that has come too late for its poll waits for another poll of that worker. Then it returns to its shard.
     static let lateTaskMillisecondsMax: UInt64 = 1_000
     /// The pause before the next watch at a shard that has failed.
@@ -60,6 +62,9 @@ final class Lobby {
         init(_ call: any ServiceCall, arrival: Nanoseconds, expiry: Nanoseconds) {
             (self.call, self.arrival, self.expiry) = (call, arrival, expiry)
         }
+
+        /// Halfway from its expiry to its deadline, at which its worker would cancel the visit.
+        var lastAnswerAt: Nanoseconds { call.deadline.map { expiry + ($0 - min($0, expiry)) / 2 } ?? .max }
     }
 
     /// What the lobby knows about a shard.
@@ -241,13 +246,12 @@ final class Lobby {
         let terms = PollVisit(
             lobby: id, stayMilliseconds: min(stayMilliseconds, 1 + (poll.expiry - min(poll.expiry, now)) / 1_000_000),
             waitedMilliseconds: (now - poll.arrival) / 1_000_000, hasWaitingPolls: !waiting.isEmpty)
-        let call = VisitCall(terms, of: poll.call, deadline: poll.call.deadline) { [self] in
-            didVisit(shard, with: poll, $1)
-        }
+        // With the deadline of a short poll, each hand-out of a slow shard would come too late, and be taken back.
+        let deadline = poll.call.deadline.map { max($0, now + .milliseconds(Self.handOutMilliseconds)) }
+        let call = VisitCall(terms, of: poll.call, deadline: deadline) { [self] in didVisit(shard, with: poll, $1) }
         if keepsID { (call.callID, call.copy) = (poll.call.callID, poll.call.copy) }
-        let overdue = node.clock.schedule(after: .milliseconds(Self.visitMillisecondsMax)) { [self] in
-            release(poll, from: call, at: shard)
-        }
+        let patience = min(.milliseconds(Self.visitMillisecondsMax), poll.lastAnswerAt - min(poll.lastAnswerAt, now))
+        let overdue = node.clock.schedule(after: patience) { [self] in release(poll, from: call, at: shard) }
         poll.state = .visiting(call, overdue: overdue, hasExpired: false)
         send(call, shard.first)
     }

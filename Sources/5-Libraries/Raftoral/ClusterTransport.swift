@@ -115,7 +115,8 @@ public final class ClusterTransport {
         _ node: NodeID, _ path: String, _ request: Request, _ response: Response.Type, timeout: Duration
     ) async throws(GRPCStatus) -> Response {
         guard !isClosed, let address = addresses[node] else {
-            throw GRPCStatus(code: .notFound, message: "the transport knows of no node \(node)")
+            let cause = isClosed ? "is closed: create a new one" : "has no address of node \(node): add that peer first"
+            throw GRPCStatus(code: .notFound, message: "the transport \(cause)")
         }
         let client = NodeClient(
             environment: environment, limits: limits.wire, target: address, random: SeededRandom(seed: random.next()))

@@ -88,8 +88,9 @@ extension WorkflowClient {
         _ request: UpdateWorkflowRequest
     ) async throws(WorkflowCallError) -> UpdateWorkflowResponse { throw cannot("update workflows") }
 
-    private func cannot(_ what: String) -> WorkflowCallError {
-        .call(GRPCStatus(code: .unimplemented, message: "\(Self.self) cannot \(what)"))
+    private func cannot(_ what: String, method: String = #function) -> WorkflowCallError {
+        .call(
+            GRPCStatus(code: .unimplemented, message: "\(Self.self) cannot \(what): implement \(method) in that type"))
     }
 }
 

@@ -247,15 +247,17 @@ final class Takeover {
     private func awaitConfirmations(_ old: NodeClient, _ chains: [ArchiveChain]) async -> Bool {
         let clock = environment.clock
         let deadline = clock.now + Self.confirmationTimeout
+        var answers: [StopClusterResponse] = []
         while clock.now < deadline {
-            var answers: [StopClusterResponse] = []
+            answers = []
             // Unlike a check, this is answered only by a node that has the stop entry.
             for chain in chains { if let answer = try? await stop(old, chain) { answers.append(answer) } }
             guard answers.allSatisfy(\.knowsLeases) else { return false }
             if answers.count == chains.count, answers.unconfirmedNodeIDs.isEmpty { return true }
             await completed { done in _ = clock.schedule(after: PromotionWait.promotionPollInterval) { done(()) } }
         }
-        Console.error("! An old node has not confirmed the stop. \(Self.lossByWaiting)")
+        let node = answers.unconfirmedNodeIDs.first.map { " (node \($0))" } ?? ""
+        Console.error("! An old node has not confirmed the stop\(node). \(Self.lossByWaiting)")
         return false
     }
 

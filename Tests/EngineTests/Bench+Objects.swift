@@ -111,6 +111,12 @@ extension Temporal.Command.Attributes {
         return .startChildWorkflowExecutionCommandAttributes(child)
     }
 
+    /// The call of a saga that undoes an earlier one.
+    static func undo(_ id: String) -> Self {
+        .startChildWorkflowExecutionCommandAttributes(
+            .init(workflowID: id, workflowType: .init(name: "Log"), control: "undo Log.add k-1"))
+    }
+
     /// - Parameter text: nil clears the state.
     static func write(_ text: String?) -> Self {
         let value = text.map { Temporal.Payloads(payloads: [Temporal.Payload(data: Array($0.utf8))]).encoded() }

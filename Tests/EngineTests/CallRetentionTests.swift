@@ -153,4 +153,13 @@ final class RemoteCallRetentionTests: TwoShardsTestCase {
         settle()
         XCTAssertTrue(here.reset(here.run, to: 4).refuses("--allow-repeats"))
     }
+
+    func test_aParentInAnotherShardHearsOfTheCompensationOfItsChild() {
+        here.decide(.startChild(far))
+        settle()
+        there.decide(.call(id), in: far)
+        there.decide(.undo(id + "-back"), in: far)
+        settle()
+        XCTAssertTrue(here.reset(here.run, to: 4, consents: true).refuses("has compensated"))
+    }
 }

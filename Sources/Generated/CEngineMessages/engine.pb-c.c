@@ -14983,7 +14983,7 @@ const ProtobufCMessageDescriptor raftoral__engine__object_call__descriptor =
   (ProtobufCMessageInit) raftoral__engine__object_call__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__made_calls__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__made_calls__field_descriptors[9] =
 {
   {
     "last_event_id",
@@ -15069,20 +15069,46 @@ static const ProtobufCFieldDescriptor raftoral__engine__made_calls__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "undoing_event_id",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MadeCalls, undoing_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_undoing_run",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MadeCalls, last_undoing_run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__made_calls__field_indices_by_name[] = {
   6,   /* field[6] = has_lapsed */
   5,   /* field[5] = has_other_joins */
   0,   /* field[0] = last_event_id */
   2,   /* field[2] = last_run */
+  8,   /* field[8] = last_undoing_run */
   4,   /* field[4] = pending_joins */
   3,   /* field[3] = retention_milliseconds */
+  7,   /* field[7] = undoing_event_id */
   1,   /* field[1] = unkept_event_id */
 };
 static const ProtobufCIntRange raftoral__engine__made_calls__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__made_calls__descriptor =
 {
@@ -15092,7 +15118,7 @@ const ProtobufCMessageDescriptor raftoral__engine__made_calls__descriptor =
   "Raftoral__Engine__MadeCalls",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MadeCalls),
-  7,
+  9,
   raftoral__engine__made_calls__field_descriptors,
   raftoral__engine__made_calls__field_indices_by_name,
   1,  raftoral__engine__made_calls__number_ranges,
@@ -17685,7 +17711,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor =
   (ProtobufCMessageInit) raftoral__engine__pending_child__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_descriptors[16] =
+static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_descriptors[17] =
 {
   {
     "initiated_event_id",
@@ -17879,6 +17905,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "undo_notice",
+    602,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__OutgoingMessage, content_case),
+    offsetof(Raftoral__Engine__OutgoingMessage, undo_notice),
+    &raftoral__engine__parent_execution__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__outgoing_message__field_indices_by_name[] = {
   9,   /* field[9] = adoption */
@@ -17896,6 +17934,7 @@ static const unsigned raftoral__engine__outgoing_message__field_indices_by_name[
   12,   /* field[12] = schedule_report */
   3,   /* field[3] = signal */
   2,   /* field[2] = start_child */
+  16,   /* field[16] = undo_notice */
   1,   /* field[1] = user_metadata */
 };
 static const ProtobufCIntRange raftoral__engine__outgoing_message__number_ranges[6 + 1] =
@@ -17906,7 +17945,7 @@ static const ProtobufCIntRange raftoral__engine__outgoing_message__number_ranges
   { 340, 11 },
   { 400, 13 },
   { 600, 14 },
-  { 0, 16 }
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor =
 {
@@ -17916,7 +17955,7 @@ const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor 
   "Raftoral__Engine__OutgoingMessage",
   "raftoral.engine",
   sizeof(Raftoral__Engine__OutgoingMessage),
-  16,
+  17,
   raftoral__engine__outgoing_message__field_descriptors,
   raftoral__engine__outgoing_message__field_indices_by_name,
   6,  raftoral__engine__outgoing_message__number_ranges,

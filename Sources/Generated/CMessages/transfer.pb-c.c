@@ -1345,7 +1345,7 @@ const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor =
   (ProtobufCMessageInit) raftoral__transferred_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__transferred_object__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__transferred_object__field_descriptors[9] =
 {
   {
     "role",
@@ -1443,6 +1443,18 @@ static const ProtobufCFieldDescriptor raftoral__transferred_object__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "undoing_event_id",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TransferredObject, undoing_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__transferred_object__field_indices_by_name[] = {
   6,   /* field[6] = calling_event_id */
@@ -1453,11 +1465,12 @@ static const unsigned raftoral__transferred_object__field_indices_by_name[] = {
   4,   /* field[4] = place_sequence */
   0,   /* field[0] = role */
   1,   /* field[1] = state_version */
+  8,   /* field[8] = undoing_event_id */
 };
 static const ProtobufCIntRange raftoral__transferred_object__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__transferred_object__descriptor =
 {
@@ -1467,7 +1480,7 @@ const ProtobufCMessageDescriptor raftoral__transferred_object__descriptor =
   "Raftoral__TransferredObject",
   "raftoral",
   sizeof(Raftoral__TransferredObject),
-  8,
+  9,
   raftoral__transferred_object__field_descriptors,
   raftoral__transferred_object__field_indices_by_name,
   1,  raftoral__transferred_object__number_ranges,

@@ -232,6 +232,27 @@ def test_a_call_that_compensates_forbids_a_repair(bank):
     assert "saga has compensated" in bank.plan("caller", event_id=4, allows_repeats=True).obstacle
 
 
+def test_no_reset_passes_a_compensation_that_is_unfinished(bank):
+    bank.caller.run(bank.deposit())
+    bank.work()
+    bank.decide(bank.deposit("back", -1000, control="undo Account#1"))
+    assert "saga has compensated" in bank.temporal_reset("caller", 4)
+    assert "saga has compensated" in bank.reset("caller", "--to", "first-task", "--allow-repeats", succeeds=False)
+    assert bank.work() == 0
+
+
+def test_no_reset_restarts_a_child_that_has_compensated(bank):
+    parent = Player(bank.node.channel, "parent", bank.namespace)
+    child = {"workflow_id": "caller", "workflow_type": {"name": "caller"}, "task_queue": {"name": "caller"}}
+    parent.run(command("start_child_workflow_execution", **child))
+    bank.decide(bank.deposit())
+    bank.work()
+    bank.decide(bank.deposit("back", -1000, control="undo Account#1"))
+    assert bank.work() == 0
+    wait_for("the parent hears of it", lambda: "saga has compensated" in bank.plan("parent", event_id=4, allows_repeats=True).obstacle)
+    assert "saga has compensated" in bank.temporal_reset("parent", 4)
+
+
 def test_a_preview_lists_more_than_three_risks(bank):
     calls = [ObjectPlayer(bank.channel, f"Class{number}", bank.namespace).call_request("ada", "add", 1) for number in range(5)]
     bank.caller.start()

@@ -11,6 +11,9 @@ extension Execution { package var calling: CallerPart { CallerPart(run: self) } 
 /// the question of a call and judges a reset, both in the caller's shard. So no call expires between a verdict and its reset.
 ///
 /// No run keeps the calls of its children or successors, or an endless workflow would keep all of them.
+///
+/// A compensating call is final. The run of a reset to before it would join the undone calls, and count them as done. Its parent's
+/// would do the same through the restarted child. So no consent allows such a reset.
 /// - State: `madeCalls`.
 package struct CallerPart: RunPart {
     package let run: Execution
@@ -33,6 +36,11 @@ package struct CallerPart: RunPart {
     /// The last run of the workflow id that has made a call, itself or by a child.
     private var lastCallingRun: LogIndex { run.hold.isImported && made.lastEventID > 0 ? run.id.index : made.lastRun }
 
+    /// The same for a compensating call.
+    private var lastUndoingRun: LogIndex {
+        run.hold.isImported && made.undoingEventID > 0 ? run.id.index : made.lastUndoingRun
+    }
+
     /// For how long the run keeps its calls at least. Once this is 0, it stays so.
     private func keptMilliseconds(at now: Int64, _ jumps: TimeJumps) -> Int64 {
         if run.isRunning { return run.namespace?.callRetentionMilliseconds ?? 1 }
@@ -52,16 +60,32 @@ package struct CallerPart: RunPart {
                 made.pendingJoins.remove(at: index)
             }
         }
+        if Self.isCompensation(control: child.control) { noteCompensation(at: eventID) }
     }
 
-    /// A reset of the parent would start this run again, unless it is a call. So the parent hears of the first call.
+    /// - Parameter control: of the start of a call. Our SDKs put the id of the operation there.
+    package static func isCompensation(control: String) -> Bool { control.hasPrefix("undo ") }
+
+    /// Nil for a call, which a reset of its parent joins instead of starting it again.
+    private var noticeForParent: ParentExecution? {
+        guard !run.call.isOne, let parent = run.state.parent else { return nil }
+        return .init(initiatedEventID: parent.initiatedEventID, execution: parent.execution)
+    }
+
+    /// A reset of the parent would start this run again. So the parent hears of the first call.
     private func noteCall(_ body: (inout MadeCalls) -> Void) {
         var made = self.made
-        if made.lastRun != run.id.index, !run.call.isOne, let parent = run.state.parent {
-            run.outbox.send(.callNotice(.init(initiatedEventID: parent.initiatedEventID, execution: parent.execution)))
-        }
+        if made.lastRun != run.id.index, let notice = noticeForParent { run.outbox.send(.callNotice(notice)) }
         made.lastRun = run.id.index
         body(&made)
+        run.state.madeCalls = made
+    }
+
+    private func noteCompensation(at eventID: Int64) {
+        var made = self.made
+        if made.lastUndoingRun != run.id.index, let notice = noticeForParent { run.outbox.send(.undoNotice(notice)) }
+        made.lastUndoingRun = run.id.index
+        made.undoingEventID = max(made.undoingEventID, eventID)
         run.state.madeCalls = made
     }
 
@@ -86,7 +110,7 @@ package struct CallerPart: RunPart {
     }
 
     /// The event of the notice has led to a call that its run does not keep. That run may have been reset or continued since.
-    static func take(notice: ParentExecution, in engine: ExecutionMachine, _ change: inout Change) {
+    static func take(notice: ParentExecution, isUndoing: Bool, in engine: ExecutionMachine, _ change: inout Change) {
         func mark(_ parent: Execution, _ change: inout Change) {
             engine.update(parent, &change) { parent, _ in
                 parent.calling.noteCall { made in
@@ -94,19 +118,32 @@ package struct CallerPart: RunPart {
                     // The notice may be about a call that a reset has removed from the history.
                     if !made.pendingJoins.isEmpty || made.hasOtherJoins { made.hasLapsed = true }
                 }
+                if isUndoing { parent.calling.noteCompensation(at: notice.initiatedEventID) }
             }
         }
         let named = engine.lookUp(workflowID: notice.execution.workflowID, runID: notice.execution.runID)
         if let named { mark(named, &change) }
         guard let newest = engine.lookUp(workflowID: notice.execution.workflowID), newest !== named else { return }
         if newest.calling.isOfReset { return mark(newest, &change) }
-        guard let index = named?.id.index, newest.calling.made.lastRun < index else { return }
+        guard let index = named?.id.index, isUndoing || newest.calling.made.lastRun < index else { return }
         var made = newest.calling.made
-        made.lastRun = index
+        made.lastRun = max(made.lastRun, index)
+        if isUndoing { made.lastUndoingRun = max(made.lastUndoingRun, index) }
         engine.update(newest, &change) { newest, _ in newest.state.madeCalls = made }
     }
 
     // MARK: - Resets
+
+    /// Why a reset that `dropsCompensation` is refused. It continues the words "cannot be reset to this event, because".
+    package static let compensationObstacle =
+        "a saga has compensated with the call of an object since then, in this run, a child or a later run. "
+        + "The new run would count the undone calls as done: choose a later event of the newest run, or start it with a new id"
+
+    /// Whether the run of a reset to this event would not know of a compensating call.
+    /// - Parameter newest: of the workflow id.
+    package func dropsCompensation(from pointID: Int64, newest: Execution?) -> Bool {
+        made.undoingEventID >= pointID || newest?.calling.lastUndoingRun ?? 0 > run.id.index
+    }
 
     /// Whether a reset to this event may make a call again that has expired, or that no run keeps until then.
     /// - Parameter newest: of the workflow id. Unless it is this run, both need their first events.
@@ -132,6 +169,14 @@ package struct CallerPart: RunPart {
 
     func pass(toReset next: ResetRun, _ change: borrowing Change) throws(ExecutionRejection) {
         guard next.namespace.hasObjects, knowsCalls || next.newest?.calling.knowsCalls == true else { return }
+        // A repair may retry a failed compensation, and then joins those after it. Its planner refuses all other cases.
+        if next.command.repair == nil, !change.injectedBugs.dropsCompensations,
+            dropsCompensation(from: next.pointID, newest: next.newest)
+        {
+            throw .precondition(
+                "workflow '\(run.request.workflowID)' cannot be reset to this event, because \(Self.compensationObstacle)"
+            )
+        }
         let jumps = next.namespace.jumps
         let repeats = mayRepeatCalls(from: next.pointID, newest: next.newest, at: change.now, jumps)
         guard !repeats || next.command.repeatsCalls else {
@@ -142,6 +187,7 @@ package struct CallerPart: RunPart {
         }
         let hasLapsed = !areKept(newest: next.newest, at: change.now, jumps)
         var passed = MadeCalls()
+        passed.undoingEventID = min(made.undoingEventID, next.pointID - 1)
         var pending = Set(made.pendingJoins)
         for id in 1...run.history.count {
             guard case .startChildWorkflowExecutionInitiatedEventAttributes(let child)? = run.history[id] else {
@@ -184,6 +230,7 @@ package struct CallerPart: RunPart {
         guard knowsCalls else { return }
         var passed = next.madeCalls ?? MadeCalls()
         passed.lastRun = lastCallingRun
+        passed.lastUndoingRun = lastUndoingRun
         next.madeCalls = passed
     }
 

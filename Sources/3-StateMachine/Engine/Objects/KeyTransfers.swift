@@ -73,16 +73,22 @@ extension CallerPart {
         var marked = object ?? TransferredObject(role: .caller)
         marked.callingEventID = made.unkeptEventID
         marked.hasDroppedCalls = made.hasOtherJoins || !made.pendingJoins.isEmpty
-        return marked.callingEventID > 0 || marked.hasDroppedCalls ? marked : object
+        marked.undoingEventID = made.undoingEventID
+        return marked.describesCalls ? marked : object
     }
 
     func restore(_ object: TransferredObject?) {
-        guard let object, object.callingEventID > 0 || object.hasDroppedCalls else { return }
+        guard let object, object.describesCalls else { return }
         var made = run.state.madeCalls ?? MadeCalls()
         made.unkeptEventID = max(made.unkeptEventID, object.callingEventID)
+        made.undoingEventID = object.undoingEventID
         (made.hasOtherJoins, made.hasLapsed) = (object.hasDroppedCalls, object.hasDroppedCalls)
         run.state.madeCalls = made
     }
+}
+
+extension TransferredObject {
+    fileprivate var describesCalls: Bool { callingEventID > 0 || undoingEventID > 0 || hasDroppedCalls }
 }
 
 extension ExecutionState {

@@ -26,6 +26,11 @@ struct CallVerdicts {
         return base.calling.mayRepeatCalls(from: pointID, newest: newest, at: scope.milliseconds, scope.jumps)
     }
 
+    /// Whether the new run would count calls as done that a saga has undone.
+    func dropsCompensation(of run: Execution, from pointID: Int64) throws -> Bool {
+        try run.calling.dropsCompensation(from: pointID, newest: family.run(of: run.request.workflowID))
+    }
+
     /// Throws if the run is a call that cannot continue from this event.
     func check(call run: Execution, _ steps: RunSteps, from pointID: Int64, _ plan: inout RepairPlan) throws {
         guard let objectID = run.call.objectID else { return }

@@ -150,15 +150,15 @@ struct RepairPlanner {
         }
         try compare(run, steps, point, options, level: 0, &plan)
         (plan.summary, plan.eventID) = (point.summary, eventID)
+        if try CallVerdicts(family: family).dropsCompensation(of: run, from: eventID) {
+            return plan.refuse("The run cannot be reset to this event, because \(CallerPart.compensationObstacle).")
+        }
         guard let notice = plan.compensationNotice else { return }
         // The task that has begun an unfinished compensation begins it again, unless the code has changed.
         let continues = steps.all.filter(point.drops).allSatisfy {
             $0.isCompensation && $0.taskID <= eventID && $0.outcome != .completed
         }
         plan.doubt(.notUndone, notice, hasConsent: continues && !steps.pauses)
-        if !continues, steps.all.contains(where: { $0.isUndoingCall && $0.outcome == .completed && point.drops($0) }) {
-            plan.refuse("\(notice) It would join the calls that were undone: start the function with a new id instead.")
-        }
     }
 
     /// What holds for a repair and a reset alike.
@@ -182,8 +182,12 @@ struct RepairPlanner {
         if plan.repeatsCalls { plan.doubt(.actsOnce, CallVerdicts.expiryRisk) }
         let difference = RunDifference(run, steps, point, options, at: family.search.scope.milliseconds, adding: plan)
         plan = difference.plan
-        plan.close()
         let onlyCompensates = point.onlyCompensates(steps)
+        let resumesSaga = onlyCompensates && steps.all.filter(point.drops).allSatisfy(\.isCompensation)
+        if !resumesSaga, plan.compensationNotice == nil, try calls.dropsCompensation(of: run, from: point.eventID) {
+            plan.add(.compensated, RepeatedStep(kind: "call", name: "of an object", count: 1))
+        }
+        plan.close()
         plan.checkWanted(run, onlyCompensates: onlyCompensates)
         if plan.keptStepCount > 0, run.state.isUnresolved, !onlyCompensates, try family.isOvertaken(run) {
             plan.doubt(.wanted, "A later run of its schedule may have done the work that its results call for.")

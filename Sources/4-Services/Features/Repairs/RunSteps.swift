@@ -229,7 +229,7 @@ struct RunSteps {
                 $0.isSwiftChild = step.taskQueue?.name == Execution.functionQueue
                 $0.isCancelledByEnd = step.parentClosePolicy == .requestCancel
                 $0.isCall = ObjectID.isCall(step.workflowID, type: step.workflowType.name) && !$0.isSwiftChild
-                $0.isUndoingCall = $0.isCall && step.control.hasPrefix("undo ")
+                $0.isUndoingCall = $0.isCall && CallerPart.isCompensation(control: step.control)
                 guard !$0.isCall else { return }
                 // Field 1 of `Header` is a map, whose entries have their key in field 1.
                 $0.inheritsKeys = NumberedFields(step.header[...]).parts(1).contains { $0.text(1) == "raftoral-keys" }

@@ -41,6 +41,8 @@ package final class ObjectNotes {
     }
 
     package static let stateName = "raftoral/state"
+    /// By this the start of a call says that a saga makes it as a compensation.
+    package static let compensationControl = "undo Counter.add"
     package static let shortRetentionSeconds: Int64 = 2
 
     /// The versions and the calls that an operator has tried to delete.

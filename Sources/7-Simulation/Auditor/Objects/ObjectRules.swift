@@ -28,6 +28,7 @@ package struct ObjectRules {
             }
         }
         for run in evidence.runs where !notes.mayLoseMessages { checkResults(in: run) }
+        for run in evidence.runs { checkCompensations(keptBy: run) }
         for (runID, id) in answers.starts.sorted(by: { $0.key < $1.key }) where evidence[runID] == nil {
             if !notes.mayLoseCalls { auditor.report(.acknowledgedActs, of: id, "run \(runID) of \(id) is gone") }
         }
@@ -108,6 +109,16 @@ package struct ObjectRules {
                 ObjectID.text(ofCall: maker) == nil, !notes.mayLoseMessages
             else { continue }
             report(.actsOnce, call, "repeats \(former.run.name) for run \(call.caller?.runID ?? "") of \(maker)")
+        }
+    }
+
+    private func checkCompensations(keptBy run: Run) {
+        guard let origin = run.origin, let base = evidence[origin.baseRunID] else { return }
+        for event in base.events where event.eventID >= origin.eventID {
+            guard case .startChildWorkflowExecutionInitiatedEventAttributes(let call) = event.attributes,
+                call.control == ObjectNotes.compensationControl
+            else { continue }
+            auditor.report(.compensationsAreFinal, of: run.workflowID, "\(run.name) has lost \(call.workflowID)")
         }
     }
 

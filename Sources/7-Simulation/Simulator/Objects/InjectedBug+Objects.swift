@@ -16,6 +16,15 @@ extension InjectedBug {
                 4 1000 resetCall k anyID toLastTask
                 """)
         },
+        objectBug("a reset forgets a compensation", .compensationsAreFinal) {
+            $0.nodeBugs = .dropsCompensations
+            $0.plan = try? Plan(
+                """
+                nodes 1 shards 1 archive false
+                2 0 startCaller k freshID add awaited flanked
+                3 1000 resetCall k latestCaller toFirstTask
+                """)
+        },
         objectBug("two calls hold one key", .oneCallHoldsKey) { $0.nodeBugs = .sharesKeys },
         planBug("objects: a call is not in the shard of its key", GroupChecker.freezeRule, [.objects, .splits]) {
             $0.bugs = .scattersCalls

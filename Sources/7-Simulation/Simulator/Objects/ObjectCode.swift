@@ -23,7 +23,7 @@ struct ObjectCode {
     }
 
     /// How a workflow makes a call.
-    enum Style: String, CaseIterable { case awaited, started, postponed }
+    enum Style: String { case awaited, started, postponed, undoing }
 
     static let namespace = "objects"
     static let className = "Counter"
@@ -129,6 +129,7 @@ struct ObjectCode {
             workflowID: id, workflowType: .init(name: className), taskQueue: queue,
             input: Temporal.payloads(text: "\(method) \(delay)"), workflowTaskTimeout: WorkflowCode.taskTimeout,
             parentClosePolicy: style == .awaited ? .terminate : .abandon)
+        if style == .undoing { child.control = ObjectNotes.compensationControl }
         if delay > 0 {
             // A header has the encoding of a memo.
             let payload = Temporal.Payload(data: Array("\(delay)".utf8))

@@ -10,7 +10,7 @@ struct ObjectStep {
     private static let method = Parameter.word(["add", "addSlowly"] + ObjectCode.Method.allCases.map(\.rawValue))
     private static let id = Parameter.word(["freshID", "freshID", "freshID", "freshID", "latestID", "anyID"])
     private static let manner = Parameter.word(["queued", "queued", "eager", "eager", "postponed", "impatient"])
-    private static let style = Parameter.word(["awaited"] + ObjectCode.Style.allCases.map(\.rawValue))
+    private static let style = Parameter.word(["awaited", "awaited", "started", "postponed"])
     private static let target = Parameter.word(["holder", "latestID", "anyID", "latestCaller", "anyCaller"])
 
     static let actions: [Action] = [
@@ -86,7 +86,8 @@ struct ObjectStep {
 
     private func startCaller() async {
         var calls = "\(step[3]) \(chooseID()) \(step[2])"
-        if step[4] == "flanked" { calls = "started \(newID("a")) add \(calls) started \(newID("z")) add" }
+        let last: ObjectCode.Style = step.number % 2 == 0 ? .undoing : .started
+        if step[4] == "flanked" { calls = "started \(newID("a")) add \(calls) \(last.rawValue) \(newID("z")) add" }
         var start = request("caller-\(step.tag)", type: "caller", input: calls)
         start.workflowIDReusePolicy = .rejectDuplicate
         app.callerIDs[step[0], default: []].append(start.workflowID)

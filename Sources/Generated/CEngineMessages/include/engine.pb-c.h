@@ -2877,10 +2877,18 @@ struct  Raftoral__Engine__MadeCalls
    * the calls from before one of its resets were not kept all the time
    */
   protobuf_c_boolean has_lapsed;
+  /*
+   * the last one that has initiated a compensating call, or a child that has made one
+   */
+  int64_t undoing_event_id;
+  /*
+   * of its workflow id, among those that have such an event
+   */
+  uint64_t last_undoing_run;
 };
 #define RAFTORAL__ENGINE__MADE_CALLS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__made_calls__descriptor) \
-    , 0, 0, 0, 0, 0,NULL, 0, 0 }
+    , 0, 0, 0, 0, 0,NULL, 0, 0, 0, 0 }
 
 
 /*
@@ -3609,7 +3617,8 @@ typedef enum {
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_SCHEDULE_REPORT = 341,
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_CHILD_CONFIRMED = 400,
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_EXPIRY_QUESTION = 600,
-  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_CALL_NOTICE = 601
+  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_CALL_NOTICE = 601,
+  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_UNDO_NOTICE = 602
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT__CASE)
 } Raftoral__Engine__OutgoingMessage__ContentCase;
 
@@ -3652,6 +3661,10 @@ struct  Raftoral__Engine__OutgoingMessage
      * tells this parent that its child is or has made a call that it does not keep
      */
     Raftoral__Engine__ParentExecution *call_notice;
+    /*
+     * the same for a call that compensates
+     */
+    Raftoral__Engine__ParentExecution *undo_notice;
   };
 };
 #define RAFTORAL__ENGINE__OUTGOING_MESSAGE__INIT \

@@ -236,10 +236,14 @@ struct  Raftoral__TransferredObject
    * an earlier reset has removed some
    */
   protobuf_c_boolean has_dropped_calls;
+  /*
+   * the start of the last call that compensates, or of the last child that has made one
+   */
+  int64_t undoing_event_id;
 };
 #define RAFTORAL__TRANSFERRED_OBJECT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__transferred_object__descriptor) \
-    , RAFTORAL__KEY_ROLE__KEY_ROLE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0 }
+    , RAFTORAL__KEY_ROLE__KEY_ROLE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0, 0 }
 
 
 struct  Raftoral__ImportRecord

@@ -12,6 +12,7 @@ from raftoral.openai_agents import durable
 from functions.agent_tools import TOOLS, Basket, Receipt, pay, record, refund
 
 LIMIT, LimitError = {"max_turns": 1}, agents.MaxTurnsExceeded
+LENIENT = {"run_config": agents.RunConfig(tool_not_found_behavior="return_error_to_model")}
 
 
 @function_tool

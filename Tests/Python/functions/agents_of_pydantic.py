@@ -12,6 +12,7 @@ from functions.agent_tools import TOOLS, Basket, Receipt, pay, record, refund
 
 MODEL = "openai-chat:scripted"
 LIMIT, LimitError = {"usage_limits": UsageLimits(request_limit=1)}, UsageLimitExceeded
+LENIENT = {}
 
 
 async def add(run: RunContext[Basket], item: str) -> str:
@@ -38,6 +39,10 @@ async def swallow(run: RunContext[Basket]) -> str:
     return "swallowed"
 
 
+def pay_with_note(cents: int, note: str = "") -> str:
+    return pay(cents)
+
+
 def greet(run: RunContext[Basket]) -> str:
     return record("Greet Ada.")
 
@@ -57,6 +62,7 @@ AGENTS = {
     "other_api": Agent("openai-responses:scripted", tools=tools, defer_model_check=True),
     "changed": Agent(model, instructions="Be kind.", tools=[submit, *reversed(tools)]),
     "without_pay": Agent(model, tools=tools[1:]),
+    "with_note": Agent(model, tools=[Tool(pay_with_note, name="pay")]),
     "dynamic": Agent(model, instructions=greet, tools=tools),
     "structured": Agent(model, output_type=Receipt),
     "submitting": Agent(model, output_type=ToolOutput(submit, name="submit"), retries=3),

@@ -73,6 +73,8 @@ class _Handler(BaseHTTPRequestHandler):
         whole, events = (_chat if "messages" in request else _responses)(text, calls)
         self.server.requests.append((prompt, number, request))
         fault = (self.server.faults.get(prompt) or [None]).pop(0)
+        if callable(fault):
+            fault()
         if fault == "error":
             return self.reply(503, "application/json", '{"error": {"message": "overloaded"}}')
         if not request.get("stream"):
@@ -93,7 +95,7 @@ class ModelServer(ThreadingHTTPServer):
     def __init__(self):
         super().__init__(("127.0.0.1", 0), _Handler)
         self.requests = []
-        # By scripts: what happens to their next requests ("error" or "cut"), and the turns that the model takes instead.
+        # By scripts: what happens to their next requests ("error", "cut" or a function), and the turns that the model takes instead.
         self.faults, self.replaced = {}, {}
         self.variables = {
             "OPENAI_BASE_URL": f"http://127.0.0.1:{self.server_port}/v1",

@@ -27,7 +27,7 @@ async def turn(ctx, prompt, former=None, agent="usual", limited=False, asks=True
     deployed = Path(f"{ctx.id}-agent")
     chosen = framework.AGENTS[deployed.read_text() if deployed.exists() else agent]
     options = {"model_options": {"backoff": 0.01}, **({"approve": approve} if asks else {}), **options}
-    return await framework.turn(ctx, chosen, prompt, former, options, framework.LIMIT if limited else {})
+    return await framework.turn(ctx, chosen, prompt, former, options, framework.LIMIT if limited else framework.LENIENT)
 
 
 @app.function

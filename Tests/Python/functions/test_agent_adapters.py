@@ -1,6 +1,7 @@
 """The real frameworks and OpenAI's client, against a scripted model. Each workflow task replays its run."""
 
 import json
+import uuid
 
 import pytest
 
@@ -59,6 +60,19 @@ def approval_id(site, run, cents=5, number=1):
 
 def keys(site, run, beginning="paid"):
     return [one["key"] for one in entries(site, run, beginning)]
+
+
+def deploy(site, run_id, agent):
+    (draft := site.folder / "draft").write_text(agent)
+    draft.replace(site.folder / f"{run_id}-agent")
+
+
+def ask_during_deploy(site, model, prompt, before, after):
+    """One agent makes the first call of the model, and the other gets its response."""
+    only(site, cache=0)
+    run_id = uuid.uuid4().hex
+    model.faults[prompt] = [lambda: deploy(site, run_id, after)]
+    return site.start("ask", prompt, {"agent": before}, id=run_id)
 
 
 def tokens(run):
@@ -221,15 +235,38 @@ def test_a_cancellation_ends_the_wait_for_an_approval(site):
 def test_a_deploy_may_change_prompts_but_not_remove_a_called_tool(site, model):
     only(site, cache=0)
     run = site.start("catch", prompt := script([PAY], [REFUND]), {})
-    name, deployed, draft = approval_id(site, run), site.folder / f"{run.id}-agent", site.folder / "draft"
-    draft.write_text("without_pay")
-    draft.replace(deployed)
+    name = approval_id(site, run)
+    deploy(site, run.id, "without_pay")
     run.signal(name, True)
-    assert "TMPRL1100" in site.stall(run).message and model.turns(prompt) == [0, 1]
-    draft.write_text("changed")
-    draft.replace(deployed)
+    assert "lacks the tool pay" in site.stall(run).message and model.turns(prompt) == [0, 1]
+    deploy(site, run.id, "changed")
     assert result(run) is None and model.turns(prompt) == [0, 1, 2] and "Be kind." in model.last(prompt)
     assert len(keys(site, run)) == len(keys(site, run, "refunded")) == 1
+
+
+def test_a_worker_that_lacks_a_new_tool_leaves_its_call_to_another(site, model):
+    run = ask_during_deploy(site, model, prompt := script([PAY]), "usual", "without_pay")
+    wait_for("a stall or another turn", lambda: site.events(run, "workflow_task_failed") or len(model.turns(prompt)) > 1)
+    assert model.turns(prompt) == [0] and "lacks the tool pay" in site.stall(run).message
+    run.terminate()
+
+
+def test_a_call_of_an_unknown_tool_stays_so_after_a_deploy_adds_the_tool(site, model):
+    run = ask_during_deploy(site, model, script([PAY, REFUND], [call("pay", cents=6)]), "without_pay", "usual")
+    run.signal(approval_id(site, run), True)
+    result(run)
+    assert [one for one in site.effects(run) if "asked" not in one] == ["refunded 5", "paid 6"]
+
+
+def test_all_workers_judge_arguments_as_the_one_that_has_called_the_model(site, model):
+    """OpenAI Agents validates them within the tool's step."""
+    only(site, framework="pydantic")
+    turn = [call("pay", cents=5, note="a")]
+    run = ask_during_deploy(site, model, script(turn), "usual", "with_note")
+    assert "note" in result(run) and site.effects(run) == []
+    run = ask_during_deploy(site, model, script(turn), "with_note", "usual")
+    assert "refuses arguments" in site.stall(run).message
+    run.terminate()
 
 
 def test_a_second_turn_has_the_former_messages_and_new_keys(site, model):

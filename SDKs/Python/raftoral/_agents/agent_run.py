@@ -6,7 +6,7 @@ import contextlib
 import contextvars
 import functools
 import json
-from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 
 from .._errors import Failed, Unstorable
@@ -20,6 +20,8 @@ from .dependencies import Dependencies
 from .options import AgentOptions, ToolCall
 
 R = TypeVar("R")
+# Under this key, the result of a model's step says for each called tool whether its worker knew it.
+KNOWN_TOOLS = "raftoral/known"
 # The call of a tool within which the code runs, as the beginning of a name, and whether that name is certain.
 _outer_call = contextvars.ContextVar("outer_call", default=("", True))
 
@@ -106,6 +108,16 @@ class AgentRun:
 
     def refuse_feature(self, feature: str, remedy: str) -> None:
         self.run.refuse(f"the durable agent {self.name} cannot use {feature}: {remedy}")
+
+    def tools_to_hide(self, stored: Mapping[str, Any], is_known: Callable[[str], bool]) -> set[str]:
+        """During a deploy, workers know different tools. All follow the one that has called the model, so they begin the same steps."""
+        recorded: dict[str, bool] = stored.get(KNOWN_TOOLS, {})
+        if lacking := [name for name, was_known in recorded.items() if was_known and not is_known(name)]:
+            self.run.refuse(
+                f"the agent {self.name} lacks the tool {min(lacking)}, which its model was offered and has called. "
+                "The run continues on a worker that has the tool: finish the deploy, or restore the tool"
+            )
+        return {name for name, was_known in recorded.items() if not was_known}
 
     def label(self, name: str, arguments: dict[str, Any] | None) -> str:
         """After a reset, the model may ask for other calls under the same ids, or for the same calls under other ids.

@@ -6,7 +6,12 @@ import dataclasses
 from collections.abc import AsyncIterator
 from typing import Any, NoReturn
 
-from agents import Agent, Model, ModelResponse, OpenAIChatCompletionsModel, RunConfig, Usage
+from agents import Agent, FunctionTool, Model, ModelResponse, OpenAIChatCompletionsModel, RunConfig, Usage
+from agents._tool_identity import (
+    get_function_tool_lookup_key_for_call,
+    get_function_tool_lookup_keys,
+    get_tool_call_qualified_name,
+)
 from agents.items import TResponseOutputItem
 from agents.models.fake_id import FAKE_RESPONSES_ID
 from agents.run_internal.turn_preparation import get_model, get_model_settings
@@ -14,7 +19,7 @@ from agents.usage import _response_usage_to_usage, deserialize_usage, serialize_
 from openai._models import construct_type
 
 from .._worker.attempt import attempt
-from .agent_run import AgentRun
+from .agent_run import KNOWN_TOOLS, AgentRun
 from .bodies import CUT_STREAM, unique_call_id
 
 
@@ -65,6 +70,17 @@ def _loaded(stored: dict[str, Any]) -> ModelResponse:
     return response
 
 
+def _targets(response: ModelResponse, request: dict[str, Any]) -> dict[str, list[Any]]:
+    """For each name that the model has called, the tools and handoffs of the request that have it."""
+    tools, found = [one for one in request["tools"] if isinstance(one, FunctionTool)], {}
+    for call in response.output:
+        if call.type == "function_call":
+            name, key = get_tool_call_qualified_name(call) or "", get_function_tool_lookup_key_for_call(call)
+            handoffs = [one for one in request["handoffs"] if one.tool_name == name]
+            found[name] = handoffs + [one for one in tools if key in get_function_tool_lookup_keys(one)]
+    return found
+
+
 class RecordedModel(Model):
     def __init__(self, steps: AgentRun, agent: Agent[Any], config: RunConfig, prefix: str, call_ids: set[str]) -> None:
         self.steps, self.agent, self.config, self.prefix = steps, agent, config, prefix
@@ -75,6 +91,11 @@ class RecordedModel(Model):
         options = self.steps.options.get("model_options", {})
         stored = await self.steps.step("model", lambda _: self.ask(request), prefix=self.prefix, options=options)
         response = self.steps.run.convert(_loaded, stored)
+        targets = _targets(response, request)
+        hidden = {id(one) for name in self.steps.tools_to_hide(stored, lambda name: bool(targets[name])) for one in targets[name]}
+        # The framework makes these lists for each turn, and looks up that turn's calls in them.
+        for offered in request["tools"], request["handoffs"]:
+            offered[:] = [one for one in offered if id(one) not in hidden]
         self.call_ids.update(item.call_id for item in response.output if item.type == "function_call")
         return response
 
@@ -89,7 +110,8 @@ class RecordedModel(Model):
         for item in output:
             if item.get("type") == "function_call":
                 item["call_id"] = unique_call_id(item.get("call_id"), taken)
-        return {"output": output, "usage": serialize_usage(response.usage), "id": response.response_id, "end_turn": response.end_turn}
+        stored = {"output": output, "usage": serialize_usage(response.usage), "id": response.response_id, "end_turn": response.end_turn}
+        return stored | {KNOWN_TOOLS: {name: bool(targets) for name, targets in _targets(response, request).items()}}
 
     def stream_response(self, *_: Any, **__: Any) -> NoReturn:
         self.steps.run.refuse("a function cannot read a model's events: use durable(ctx, agent).run, and read the stream of the run")

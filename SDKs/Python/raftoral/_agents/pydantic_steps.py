@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
 from typing import Any
 
-from pydantic_ai import DeferredToolRequests, DeferredToolResults, RunContext
+from pydantic_ai import DeferredToolRequests, DeferredToolResults, ModelRetry, RunContext
 from pydantic_ai import durable_exec as engine
 from pydantic_ai.messages import (
     ModelMessage,
@@ -25,12 +25,14 @@ from pydantic_ai.usage import RunUsage
 from .._errors import Unstorable
 from .._replay.internals import running_loop
 from .._worker.attempt import attempt
-from .agent_run import AgentRun, parsed
+from .agent_run import KNOWN_TOOLS, AgentRun, parsed
 from .bodies import CUT_STREAM, as_async, unique_call_id
 from .pydantic_callbacks import raw_output
 
 # A tool's result is stored as it is, so that an operator or a mock can supply it. Other outcomes stand under this key.
 _OUTCOME = "raftoral/outcome"
+# Under this key, the result of a model's step has its worker's `_argument_errors`.
+_ARGUMENT_ERRORS = "raftoral/argument-errors"
 
 
 def _is_cut(stream: object, response: ModelResponse) -> bool:
@@ -73,19 +75,39 @@ def _in_worker_thread(tool: Any) -> Any:
     return dataclasses.replace(tool, call_func=dataclasses.replace(schema, function=as_async(schema.function), is_async=True).call)
 
 
+def _calls(response: dict[str, Any]) -> list[dict[str, Any]]:
+    return [part for part in response["parts"] if part["part_kind"] == "tool-call"]
+
+
+def _argument_errors(calls: list[dict[str, Any]], tools: dict[str, Any], context: object) -> dict[str, str | None]:
+    """By the ids of the calls. Invalid arguments begin no step, so workers with different parameters must agree on them."""
+    errors: dict[str, str | None] = {}
+    for call in calls:
+        if (tool := tools.get(call["tool_name"])) and tool.tool_def.kind != "output":
+            arguments, validator = copy.deepcopy(call["args"] or {}), tool.args_validator
+            try:
+                (validator.validate_json if isinstance(arguments, str) else validator.validate_python)(arguments, context=context)
+                errors[call["tool_call_id"]] = None
+            except Exception as error:  # noqa: BLE001
+                errors[call["tool_call_id"]] = str(error)
+    return errors
+
+
 @dataclasses.dataclass
 class _Operation:
     steps: AgentRun
+    former_errors: dict[str, str]
     operation: engine.DurableOperation[Any, Any, Any]
 
     async def __call__(self, params: Any, *, config: object = None) -> Any:
         kind = self.operation.operation_id
         if isinstance(params, engine.ToolsetCallToolParams):
             stored = await self.call_tool(params, "" if isinstance(kind, engine.ToolsetCallToolId) else "validate ")
+        elif isinstance(kind, engine.ModelRequestId):
+            stored = await self.call_model(params)
         else:
             name = engine.JournalOperationNamer("").operation_name(kind).lstrip("_")
             options = self.steps.options.get("model_options", {}) if self.operation.config_role == "model" else {}
-            name = "model" if isinstance(kind, engine.ModelRequestId) else name
             stored = await self.steps.step(name, lambda _: self.outcome(params), options=options)
         return self.steps.run.convert(self.operation.result_codec.load, stored)
 
@@ -96,6 +118,36 @@ class _Operation:
             return self.operation.result_codec.dump(result)
         except Exception as error:  # noqa: BLE001
             return Unstorable(str(error))
+
+    async def call_model(self, params: Any) -> Any:
+        # The framework makes a manager for each turn, and looks up that turn's calls in it.
+        manager = params.run_context.tool_manager
+        tools, context = manager.tools, params.run_context.validation_context
+
+        async def work(_: object) -> Any:
+            if isinstance(outcome := await self.outcome(params), Unstorable):
+                return outcome
+            known = {call["tool_name"]: call["tool_name"] in tools for call in _calls(outcome)}
+            return outcome | {KNOWN_TOOLS: known, _ARGUMENT_ERRORS: _argument_errors(_calls(outcome), tools, context)}
+
+        stored = await self.steps.step("model", work, options=self.steps.options.get("model_options", {}))
+        # An operator may have supplied any result.
+        stored = self.steps.run.convert(dict, stored)
+        hidden = self.steps.tools_to_hide(stored, tools.__contains__)
+        manager.tools = {name: tool for name, tool in tools.items() if name not in hidden}
+        if recorded := stored.get(_ARGUMENT_ERRORS):
+            self.follow_errors(recorded, _argument_errors(_calls(stored), manager.tools, context))
+        return {name: value for name, value in stored.items() if name not in (KNOWN_TOOLS, _ARGUMENT_ERRORS)}
+
+    def follow_errors(self, recorded: dict[str, str | None], own: dict[str, str | None]) -> None:
+        for call_id, error in recorded.items():
+            if error is None and own.get(call_id) is not None:
+                self.steps.run.refuse(
+                    f"a tool of the agent {self.steps.name} refuses arguments that were valid when its model wrote them: "
+                    f"finish the deploy, or restore the tool's parameters. {own[call_id]}"
+                )
+            if error is not None and own.get(call_id) is None:
+                self.former_errors[call_id] = error
 
     async def call_tool(self, params: engine.ToolsetCallToolParams, prefix: str) -> Any:
         async def work(deps: Any) -> Any:
@@ -125,9 +177,10 @@ class _Operation:
 @dataclasses.dataclass
 class _Backend(engine.DurableOperationBackend[Any]):
     steps: AgentRun
+    former_errors: dict[str, str]
 
     def bind(self, operation: engine.DurableOperation[Any, Any, Any]) -> Any:
-        return _Operation(self.steps, operation)
+        return _Operation(self.steps, self.former_errors, operation)
 
     def config_for_tool(self, operation: object, *, tool: object, tool_name: str) -> Any:
         return False if self.steps.is_in_function(tool_name) else {}
@@ -149,13 +202,15 @@ class Durability(engine.BaseDurabilityCapability[Any]):
     def __init__(self, steps: AgentRun) -> None:
         super().__init__(name=steps.name)
         self.steps = steps
+        # By the ids of calls whose arguments were invalid, and are valid since a deploy.
+        self.former_errors: dict[str, str] = {}
 
     @property
     def in_durable_context(self) -> bool:
         return running_loop() is self.steps.run
 
     def get_durable_operation_backend(self) -> _Backend:
-        return _Backend(self.steps)
+        return _Backend(self.steps, self.former_errors)
 
     def get_wrapper_model(self, model: Model) -> Model:
         return _EmittingModel(model, self.steps.options.get("stream", True))
@@ -165,6 +220,11 @@ class Durability(engine.BaseDurabilityCapability[Any]):
 
     def get_run_clock(self) -> Callable[[], datetime]:
         return lambda: datetime.fromtimestamp(self.steps.run.time(), UTC) if self.in_durable_context else datetime.now(UTC)
+
+    async def before_tool_validate(self, ctx: RunContext[Any], *, call: ToolCallPart, **rest: Any) -> Any:
+        if call.tool_call_id in self.former_errors:
+            raise ModelRetry(self.former_errors[call.tool_call_id])
+        return await super().before_tool_validate(ctx, call=call, **rest)
 
     async def wrap_tool_execute(self, ctx: RunContext[Any], *, call: ToolCallPart, **rest: Any) -> Any:
         with self.steps.within_call(call.tool_name, parsed(call.args)):

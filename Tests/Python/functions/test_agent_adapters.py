@@ -269,6 +269,13 @@ def test_all_workers_judge_arguments_as_the_one_that_has_called_the_model(site, 
     run.terminate()
 
 
+def test_all_calls_of_a_tool_have_one_activity_type(site):
+    result(run := ask(site, [PAY, call("pay", cents=6)], name="ticket-7"))
+    steps = site.events(run, "activity_task_scheduled")
+    assert [one.activity_type.name for one in steps] == ["agent/model", "agent/pay", "agent/pay", "agent/model"]
+    assert len(set(keys(site, run))) == 2
+
+
 def test_a_second_turn_has_the_former_messages_and_new_keys(site, model):
     prompts = [script([call("pay", "same", cents=5)], "First answer"), script([call("pay", "same", cents=5)])]
     run = site.start("chat", prompts, {})

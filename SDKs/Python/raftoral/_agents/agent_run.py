@@ -160,6 +160,7 @@ class AgentRun:
         body.__name__, body.__annotations__ = name, {"return": hint}
         chosen = self.options.get("tool_options", {}).get(name, {}) if options is None else options
         calls = self.ctx.options(**chosen).options(name=f"{self.name}/{self.label(prefix + name, arguments)}")
+        calls._type_name = f"agent/{prefix}{name}"
         variables = self.variables or contextvars.copy_context()
         return await self.begin(variables.run(lambda: calls.step(body, **(arguments or {}))))
 

@@ -25,6 +25,9 @@ _DEFAULTS = StepOptions()
 class Calls:
     """Begins steps and activities with the same options."""
 
+    # The activity type of its steps, if their names have details. Operators see problems grouped by it.
+    _type_name: str | None = None
+
     def __init__(
         self,
         run: Run,
@@ -74,7 +77,7 @@ class Calls:
         name, hint = self._name or step_name(run, body), run.convert(run.rules.result_hint, body, args, kwargs)
         saga = self._saga.admit(name) if self._saga else None
         operation_id, has_key = step_id(run, name, self._name is not None)
-        step = Step(run, operation_id, name, (body, args, kwargs))
+        step = Step(run, operation_id, self._type_name or name, (body, args, kwargs))
         step.options, step.has_key = self._options, has_key
         step.hint = hint
         step.variables = variables

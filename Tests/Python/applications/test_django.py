@@ -62,6 +62,30 @@ def test_a_burst_takes_few_connections_and_a_restart_costs_no_attempt(site, post
     deployed.stop("worker")
 
 
+@pytest.mark.parametrize("database", [{"CONN_MAX_AGE": None}, POOL], ids=["persistent", "pool"])
+def test_the_threads_of_an_async_step_keep_no_connections(site, postgres, database):
+    deployed, client = site(database)
+    deployed.up("worker")
+    with postgres.connect() as blocker:
+        blocker.execute("LOCK notes")
+        runs = [client.start(write, "in_threads", "a") for _ in range(5)]
+        wait_for("several threads wait", lambda: postgres.sessions("wait_event_type = 'Lock'") >= 3)
+    for run in runs:
+        run.result(timeout=PATIENCE)
+    client.start(write, "plain", "b").result(timeout=PATIENCE)
+    wait_for("the idle worker has closed its connections", lambda: postgres.sessions() == (3 if database is POOL else 0))
+    assert len(notes(postgres)) == 16
+
+
+def test_a_users_executor_replaces_a_broken_connection(site, postgres):
+    deployed, client = site()
+    deployed.up("worker")
+    client.start(write, "in_own_thread", "a").result(timeout=PATIENCE)
+    postgres.stop()
+    postgres.start()
+    client.start(write, "in_own_thread", "b").result(timeout=PATIENCE)
+
+
 def test_a_spoiled_connection_harms_neither_a_result_nor_the_next_step(site, postgres):
     deployed, client = site()
     deployed.commands["worker"] += " --threads 1"

@@ -3,6 +3,8 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import contextvars
+import functools
 import importlib
 import sys
 from collections.abc import Awaitable, Callable
@@ -16,6 +18,7 @@ IDLE_SECONDS = 1
 THREAD_COUNT = 10
 # The default `min_size` of psycopg's pool, which is also its `max_size`.
 _POOL_SIZE = 4
+_is_in_attempt = contextvars.ContextVar("is_in_attempt", default=False)
 
 
 def configured() -> list[dict[str, Any]]:
@@ -81,6 +84,34 @@ def _close_broken() -> None:
     _visit(lambda one: None if one.is_usable() else _close(one))
 
 
+def _closing_after(function: Callable[..., Any], *args: Any) -> Any:
+    try:
+        return function(*args)
+    finally:
+        close_all()
+
+
+def _checking_before(function: Callable[..., Any], *args: Any) -> Any:
+    """The owner of an executor may keep a cursor or a transaction between its calls."""
+    _visit(lambda one: None if one.in_atomic_block or one.is_usable() else _close(one))
+    return function(*args)
+
+
+class _RunInExecutor:
+    """Replaces that method of a loop, which `to_thread` and `sync_to_async` call. Only a connection's own thread can close it.
+
+    Unlike another default executor, it keeps the user's, and leaves the calls from outside of attempts as they are.
+    """
+
+    def __init__(self, original: Callable[..., Any]) -> None:
+        self.original = original
+
+    def __call__(self, executor: Any, func: Callable[..., Any], *args: Any) -> Any:
+        if _is_in_attempt.get() and isinstance(executor, concurrent.futures.ThreadPoolExecutor | None):
+            func = functools.partial(_checking_before if executor else _closing_after, func)
+        return self.original(executor, func, *args)
+
+
 class AsyncQueries:
     """The thread for the async ORM. With one for each attempt, a worker could open as many connections as it has slots."""
 
@@ -114,6 +145,10 @@ class _AttemptExecutor(concurrent.futures.Executor):
         bridge = importlib.import_module("asgiref.sync")
         bridge.SyncToAsync.thread_sensitive_context.set(context := bridge.ThreadSensitiveContext())
         bridge.SyncToAsync.context_to_thread_executor[context] = self
+        loop: Any = asyncio.get_running_loop()
+        if not isinstance(loop.run_in_executor, _RunInExecutor):
+            loop.run_in_executor = _RunInExecutor(loop.run_in_executor)
+        _is_in_attempt.set(True)
         try:
             return await call()
         except asyncio.CancelledError:

@@ -34,4 +34,6 @@ async def show(reply_id: str, screen: Screen) -> None:
             screen.text += chunk.value
         elif chunk.kind == "restart":
             screen.text = ""
+        elif chunk.kind == "truncated":
+            screen.text += " [incomplete]"
         screen.cursor = chunk.cursor

@@ -20,6 +20,7 @@ export async function show(replyId: string, screen: { text: string; cursor?: str
   for await (const chunk of reply.handle(replyId).stream({ after: screen.cursor })) {
     if (chunk.kind === "value") screen.text += chunk.value;
     else if (chunk.kind === "restart") screen.text = "";
+    else if (chunk.kind === "truncated") screen.text += " [incomplete]";
     screen.cursor = chunk.cursor;
   }
 }

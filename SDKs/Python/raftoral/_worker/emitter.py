@@ -6,11 +6,13 @@ import contextlib
 import threading
 from collections.abc import Callable
 
-from .._client.client import Client
 from .._errors import CallError, UsageError, log
 from .._wire import schema as pb
 from .._wire import values
+from .._wire.channel import PASSING_CODES
 from .._wire.names import STREAM_SIGNAL
+from .lease import Lease
+from .reports import REFUSAL_COUNT_MAX, RESEND_SECONDS
 
 BATCH_SECONDS = 0.1
 # One batch, and so one value.
@@ -22,13 +24,14 @@ _FOREIGN_SHARE_MAX = 0.5
 
 
 class Emitter:
-    def __init__(self, client: Client, task: pb.PollActivityTaskQueueResponse, is_aborted: Callable[[], bool]) -> None:
-        self.client, self.task, self.is_aborted = client, task, is_aborted
+    def __init__(self, lease: Lease, is_aborted: Callable[[], bool], is_overdue: Callable[[], bool]) -> None:
+        self.lease, self.client, self.task = lease, lease.client, lease.task
+        self.is_aborted, self.is_overdue = is_aborted, is_overdue
         self.lock, self.is_finished = threading.Lock(), asyncio.Event()
         self.unsent: collections.deque[bytes] = collections.deque()
         self.byte_count = self.sequence = 0
         self.is_truncated = False
-        self.sending = asyncio.run_coroutine_threadsafe(self.send_all(), client.channel.loop)
+        self.sending = asyncio.run_coroutine_threadsafe(self.send_all(), lease.channel.loop)
 
     def add(self, value: bytes) -> None:
         if len(value) > BATCH_BYTE_COUNT_MAX:
@@ -54,6 +57,7 @@ class Emitter:
 
     async def send_all(self) -> None:
         """A stream that fails never fails its step."""
+        reason: object = f"more than {UNSENT_BYTE_COUNT_MAX} bytes have waited to be sent"
         try:
             while self.unsent or not (self.is_finished.is_set() or self.is_truncated or self.client.channel.is_closed):
                 if self.byte_count < BATCH_BYTE_COUNT_MAX:
@@ -63,16 +67,31 @@ class Emitter:
                     await self.send(self.take_batch())
         except Exception as error:  # noqa: BLE001
             self.is_truncated = True
+            reason = error
+        if self.is_truncated:
             if not self.is_aborted():
                 step = f"{self.task.activity_id} in {self.task.workflow_execution.workflow_id!r}"
-                log.warning("the stream of %s is truncated, so the step continues without sending its values: %s", step, error)
-        if self.is_truncated:
+                log.warning("the stream of %s is truncated, so the step continues without sending its values: %s", step, reason)
             with contextlib.suppress(CallError):
                 await self.send(None)
 
     async def send(self, content: bytes | None) -> None:
-        task, client, batch = self.task, self.client, pb.Payloads()
+        """Outlasts an outage, as the attempt's result does. It gives up a batch that fails while heartbeats succeed."""
         self.sequence += 1
+        refusal_count, heard = 0, self.lease.answered
+        while True:
+            try:
+                return await self.send_once(content)
+            except CallError as error:
+                refusal_count += self.lease.answered > heard
+                heard = self.lease.answered
+                is_passing = error.code in PASSING_CODES or error.code == "UNAUTHENTICATED"
+                if not is_passing or refusal_count >= REFUSAL_COUNT_MAX or self.client.channel.is_closed or self.is_overdue():
+                    raise
+            await asyncio.sleep(RESEND_SECONDS)
+
+    async def send_once(self, content: bytes | None) -> None:
+        task, client, batch = self.task, self.client, pb.Payloads()
         label = {
             "step": task.activity_id,
             "began": task.started_time.ToMilliseconds(),

@@ -234,7 +234,7 @@ class Execution:
         with _emitter_lock:
             if not self.is_in_body:
                 return
-            self.emitter = self.emitter or Emitter(self.pool.client, self.task, lambda: self.abortion is not None)
+            self.emitter = self.emitter or Emitter(self.lease, lambda: self.abortion is not None, self.is_upload_overdue)
         self.emitter.add(values.to_json(value))
 
     def abort(self, reason: Abortion) -> None:

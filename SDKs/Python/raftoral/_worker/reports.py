@@ -36,7 +36,7 @@ _BUSY_CODES = {"DEADLINE_EXCEEDED", "UNAVAILABLE", "RESOURCE_EXHAUSTED"}
 BUSY_COUNT_MAX = 30
 # The waits before a codec is asked again. It may depend on a service for its keys.
 CODEC_RETRY_SECONDS = (0.1, 0.5, 2.5)
-_RESEND_SECONDS = 0.5
+RESEND_SECONDS = 0.5
 _METHODS: dict[type[Report], Method[Any, Any]] = {
     Completed: pb.RespondActivityTaskCompleted,
     Failed: pb.RespondActivityTaskFailed,
@@ -201,7 +201,7 @@ class Delivery:
             self.busy_count += may_be_dropped
         is_passing = error.code in PASSING_CODES or error.code == "UNAUTHENTICATED"
         if is_repeated := is_passing and self.refusal_count < REFUSAL_COUNT_MAX and self.busy_count < BUSY_COUNT_MAX:
-            self.lease.channel.loop.call_later(_RESEND_SECONDS, send)
+            self.lease.channel.loop.call_later(RESEND_SECONDS, send)
         return is_repeated
 
     def answered(self, error: CallError | None, _: object) -> None:

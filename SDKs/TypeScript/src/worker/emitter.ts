@@ -1,11 +1,14 @@
 // Sends what an attempt emits in batches. docs/internals/formats.md has their form.
 
-import type { Client } from "../client/client";
+import { setTimeout as sleep } from "node:timers/promises";
+import { codeOf } from "../client/client";
 import { ignore, UsageError } from "../errors";
+import { PASSING_CODES } from "../wire/channel";
 import { lengthOf } from "../wire/durations";
 import { STREAM_SIGNAL } from "../wire/names";
-import type { PollActivityTaskQueueResponse } from "../wire/schema";
 import { labelled } from "../wire/values";
+import type { Lease } from "./lease";
+import { isOver, REFUSAL_COUNT_MAX, RESEND_MILLISECONDS } from "./reports";
 
 const BATCH_MILLISECONDS = 100;
 // One batch, and so one value.
@@ -25,8 +28,7 @@ export class Emitter {
   private readonly sending = this.sendAll();
 
   constructor(
-    private readonly client: Client,
-    private readonly task: PollActivityTaskQueueResponse,
+    private readonly lease: Lease,
     private readonly isAborted: () => boolean,
   ) {}
 
@@ -54,6 +56,7 @@ export class Emitter {
 
   /** A stream that fails never fails its step. */
   private async sendAll(): Promise<void> {
+    let reason: unknown = `more than ${UNSENT_BATCH_COUNT_MAX} batches have waited to be sent`;
     try {
       while (this.batches.length || !(this.isFinished || this.isTruncated)) {
         if (this.batches.length < 2 && !this.isFinished) {
@@ -66,17 +69,38 @@ export class Emitter {
       }
     } catch (error) {
       this.isTruncated = true;
-      const step = `${this.task.activityId} in ${JSON.stringify(this.task.workflowExecution.workflowId)}`;
-      const text = `the stream of ${step} is truncated, so the step continues without sending its values: ${error}`;
-      if (!this.isAborted()) this.client.settings.logger.warn(text);
+      reason = error;
     }
-    if (this.isTruncated) await this.send().catch(ignore);
+    if (!this.isTruncated) return;
+    const { client, task } = this.lease;
+    const step = `${task.activityId} in ${JSON.stringify(task.workflowExecution.workflowId)}`;
+    const text = `the stream of ${step} is truncated, so the step continues without sending its values: ${reason}`;
+    if (!this.isAborted()) client.settings.logger.warn(text);
+    await this.send().catch(ignore);
   }
 
+  /** Outlasts an outage, as the attempt's result does. It gives up a batch that fails while heartbeats succeed. */
   private async send(content?: string): Promise<unknown> {
-    const { client } = this;
-    const { activityId: step, startedTime, attempt, taskToken, workflowExecution } = this.task;
-    const label = JSON.stringify({ step, began: lengthOf(startedTime), attempt, sequence: ++this.sequence });
+    const { lease } = this;
+    this.sequence++;
+    for (let refusalCount = 0, heard = lease.answered; ; ) {
+      try {
+        return await this.sendOnce(content);
+      } catch (error) {
+        refusalCount += Number(lease.answered > heard);
+        heard = lease.answered;
+        const isPassing = PASSING_CODES.includes(codeOf(error)) || codeOf(error) === "UNAUTHENTICATED";
+        const isOverdue = performance.now() > lease.uploadUntil;
+        if (!isPassing || refusalCount >= REFUSAL_COUNT_MAX || isOver(lease, error) || isOverdue) throw error;
+        await sleep(RESEND_MILLISECONDS);
+      }
+    }
+  }
+
+  private async sendOnce(content?: string): Promise<unknown> {
+    const { client, task } = this.lease;
+    const { activityId: step, startedTime, attempt, taskToken, workflowExecution } = task;
+    const label = JSON.stringify({ step, began: lengthOf(startedTime), attempt, sequence: this.sequence });
     const batch = { payloads: [LABEL(Buffer.from(label)), ...(content ? [CONTENT(Buffer.from(content))] : [])] };
     if (!client.limits.takesStreams && this.sequence === 1) await client.learnLimits();
     if (client.limits.takesStreams) return client.ask("RecordActivityTaskHeartbeat", { taskToken, details: batch });

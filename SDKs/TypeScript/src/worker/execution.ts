@@ -246,7 +246,7 @@ export class Execution {
   emit(value: unknown): void {
     this.hasDroppedValue ||= this.hasEnded;
     if (this.hasEnded) return;
-    this.emitter ??= new Emitter(this.worker.client, this.task, () => this.abortion !== undefined);
+    this.emitter ??= new Emitter(this.lease, () => this.abortion !== undefined);
     this.emitter.add(toJson(value));
   }
 

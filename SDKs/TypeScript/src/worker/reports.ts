@@ -17,7 +17,7 @@ import type { Lease } from "./lease";
 /** The server does not count an attempt whose failure has this source. */
 export const UNBEGUN_SOURCE = "raftoral/not-begun";
 // A report is given up once its call has failed so often while heartbeats succeeded. An outage explains 2: at its start and end.
-const REFUSAL_COUNT_MAX = 3;
+export const REFUSAL_COUNT_MAX = 3;
 // A slow cluster gives these codes while it answers heartbeats from memory. So does a proxy that drops large requests, and so
 // a large report is given up after this many calls, each of which is retried for the connection's `timeout`. So is `FinishStep`,
 // for which a proxy may lack a route.
@@ -25,7 +25,7 @@ const BUSY_CODES = ["DEADLINE_EXCEEDED", "UNAVAILABLE", "RESOURCE_EXHAUSTED"];
 const BUSY_COUNT_MAX = 30;
 // The waits before a codec is asked again. It may depend on a service for its keys.
 const CODEC_RETRY_MILLISECONDS = [100, 500, 2_500];
-const RESEND_MILLISECONDS = 500;
+export const RESEND_MILLISECONDS = 500;
 
 /** With neither, the attempt was cancelled. */
 export interface Outcome {

@@ -94,7 +94,7 @@ def test_a_start_after_the_commit_reads_its_options_at_once(durable):
     with transaction.atomic():
         run_id = start_on_commit(buy.options(attributes=labels))
         labels["Customer"] = "grace"
-        for wrong in {"attributes": {"Customer": uuid.uuid4()}}, {"signal": ("go", object())}:
+        for wrong in {"attributes": {"Customer": object()}}, {"signal": ("go", object())}:
             with pytest.raises(raftoral.UsageError):
                 start_on_commit(buy.options(**wrong))
     assert client.handle(buy, run_id).describe().attributes == {"Customer": "ada"}

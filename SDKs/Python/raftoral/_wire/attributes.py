@@ -1,15 +1,18 @@
 """Search attributes as payloads, and as conditions of a filter. docs/reference/lists.md has the syntax of filters."""
 
+import enum
 import json
 import math
 import re
+import uuid
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, TypeAlias
 
 from .._errors import UsageError
 from . import schema as pb
+from .flow_keys import KEY_ATTRIBUTE, key_text
 
-Attributes: TypeAlias = Mapping[str, str | float | bool | Sequence[str]]
+Attributes: TypeAlias = Mapping[str, str | float | bool | uuid.UUID | enum.Enum | Sequence[str | uuid.UUID | enum.Enum]]
 # The server and the SDK set these. A start could set some, but filters would ignore its values.
 _RESERVED = re.compile(
     r"Raftoral|Temporal|((Parent|Root)?(Workflow|Run)Id|WorkflowType|TaskQueue|(Start|Execution|Close)Time|"
@@ -32,12 +35,27 @@ def _is_value(value: object) -> bool:
     return math.isfinite(value) if isinstance(value, float) else _is_text(value)
 
 
-def _check(attributes: Attributes) -> None:
+def _plain(name: str, value: object) -> object:
+    """The form in which a run stores the value."""
+    if isinstance(value, list | tuple):
+        return [_plain(name, one) for one in value]
+    if name == KEY_ATTRIBUTE:
+        try:
+            return key_text(value, "a run")
+        except UsageError:
+            raise UsageError(f"the attribute {name!r} is {value!r:.100}: give a key as the function's `key` returns it") from None
+    value = value.value if isinstance(value, enum.Enum) else value
+    return str(value) if isinstance(value, uuid.UUID) else value
+
+
+def _checked(attributes: Attributes) -> dict[str, object]:
     if not isinstance(attributes, Mapping) or not all(name and _is_text(name) for name in attributes):
         raise UsageError(f"the attributes are {attributes!r:.100}: give names with values, such as {{'Customer': 'ada'}}")
-    for name, value in attributes.items():
+    plain = {name: _plain(name, value) for name, value in attributes.items()}
+    for name, value in plain.items():
         if not _is_value(value):
             raise UsageError(f"the attribute {name!r} is {value!r:.100}: give a string, a 64-bit number, a bool or a list of strings")
+    return plain
 
 
 def reserved_refusal(names: Iterable[str]) -> str | None:
@@ -46,12 +64,12 @@ def reserved_refusal(names: Iterable[str]) -> str | None:
 
 
 def pack_attributes(attributes: Attributes) -> dict[str, pb.Payload]:
-    _check(attributes)
-    if refusal := reserved_refusal(attributes):
+    plain = _checked(attributes)
+    if refusal := reserved_refusal(plain):
         raise UsageError(refusal)
     return {
         name: pb.Payload(metadata={"encoding": b"json/plain"}, data=json.dumps(value, ensure_ascii=False).encode())
-        for name, value in attributes.items()
+        for name, value in plain.items()
     }
 
 
@@ -68,9 +86,8 @@ def _literal(value: object) -> str:
 
 def conditions(attributes: Attributes) -> list[str]:
     """One for each name. A list matches any of its values, so an empty one matches no run."""
-    _check(attributes)
     found = []
-    for name, value in sorted(attributes.items()):
+    for name, value in sorted(_checked(attributes).items()):
         quoted = "`" + name.replace("`", "``") + "`"
         if isinstance(value, list | tuple):
             found.append(f"{quoted} IN ({', '.join(map(_literal, value))})" if value else "WorkflowId = ''")

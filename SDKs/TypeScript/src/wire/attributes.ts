@@ -3,6 +3,7 @@
 import { inspect } from "node:util";
 import { UsageError } from "../errors";
 import type { Attributes } from "../runs";
+import { KEY_ATTRIBUTE, keyText } from "./flow-keys";
 import type { Payload, SearchAttributes } from "./schema";
 import { put } from "./values";
 
@@ -21,14 +22,29 @@ function isValue(value: unknown): boolean {
   return Array.isArray(value) ? [...value].every(isText) : isText(value) || Number.isFinite(value) || typeof value === "boolean";
 }
 
+function shown(value: unknown): string {
+  return inspect(value).slice(0, 100);
+}
+
+/** The form in which a run stores its key. */
+function plainKey(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(plainKey);
+  try {
+    return keyText(value, "a run");
+  } catch {
+    throw new UsageError(`the attribute '${KEY_ATTRIBUTE}' is ${shown(value)}: give a key as the function's \`key\` returns it`);
+  }
+}
+
 function checkedEntries(attributes: Attributes): [string, unknown][] {
-  const shown = (value: unknown): string => inspect(value).slice(0, 100);
   // A Map or a promise has no entries, and as a filter would match all runs.
   const isRecord = Object.prototype.toString.call(attributes) === "[object Object]";
   if (!isRecord || !Object.keys(attributes).every((name) => name && isText(name))) {
     throw new UsageError(`the attributes are ${shown(attributes)}: give names with values, such as { Customer: "ada" }`);
   }
-  const entries = Object.entries(attributes).sort(([one], [other]) => (one < other ? -1 : 1));
+  const entries = Object.entries(attributes)
+    .map(([name, value]): [string, unknown] => [name, name === KEY_ATTRIBUTE ? plainKey(value) : value])
+    .sort(([one], [other]) => (one < other ? -1 : 1));
   for (const [name, value] of entries) {
     if (isValue(value)) continue;
     throw new UsageError(`the attribute '${name}' is ${shown(value)}: give a string, a number, a boolean or a list of strings`);

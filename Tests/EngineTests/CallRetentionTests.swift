@@ -160,6 +160,6 @@ final class RemoteCallRetentionTests: TwoShardsTestCase {
         there.decide(.call(id), in: far)
         there.decide(.undo(id + "-back"), in: far)
         settle()
-        XCTAssertTrue(here.reset(here.run, to: 4, consents: true).refuses("has compensated"))
+        XCTAssertTrue(here.reset(here.run, to: 4, consents: true).refuses("a saga has called"))
     }
 }

@@ -194,6 +194,6 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     package static let ignoresStateVersions = NodeInjectedBugs(rawValue: 1 << 91)
     /// A new call takes a key that another call holds.
     package static let sharesKeys = NodeInjectedBugs(rawValue: 1 << 92)
-    /// A reset may go back to before a compensating call.
-    package static let dropsCompensations = NodeInjectedBugs(rawValue: 1 << 93)
+    /// A reset may go back to before a call of a saga.
+    package static let dropsSagaCalls = NodeInjectedBugs(rawValue: 1 << 93)
 }

@@ -75,8 +75,8 @@ public struct EngineInjectedBugs: Sendable {
     package var ignoresStateVersions = false
     /// A new call takes a key that another call holds.
     package var sharesKeys = false
-    /// A reset may go back to before a compensating call.
-    package var dropsCompensations = false
+    /// A reset may go back to before a call of a saga.
+    package var dropsSagaCalls = false
 
     public init() {}
 }

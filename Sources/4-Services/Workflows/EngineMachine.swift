@@ -418,7 +418,7 @@ package final class EngineMachine: StateMachine {
         engine.injectedBugs.storesStatesAtOnce = injectedBugs.contains(.storesStatesAtOnce)
         engine.injectedBugs.ignoresStateVersions = injectedBugs.contains(.ignoresStateVersions)
         engine.injectedBugs.sharesKeys = injectedBugs.contains(.sharesKeys)
-        engine.injectedBugs.dropsCompensations = injectedBugs.contains(.dropsCompensations)
+        engine.injectedBugs.dropsSagaCalls = injectedBugs.contains(.dropsSagaCalls)
         engine.injectedBugs.forgetsInterruptedUpdates = injectedBugs.contains(.forgetsInterruptedUpdates)
         engine.injectedBugs.forgetsContinuedActions = injectedBugs.contains(.forgetsContinuedActions)
         engine.injectedBugs.forgetsPins = injectedBugs.contains(.forgetsPins)

@@ -108,7 +108,7 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
     package static let oneCallHoldsKey = Rule(.once, "one call at a time holds the key of an object")
     package static let failedCallsStoreNothing = Rule(.history, "only a completed call changes an object")
     package static let callsKeepOrder = Rule(.messages, "the calls of an object keep their order")
-    package static let compensationsAreFinal = Rule(.once, "no reset goes back to before a compensating call")
+    package static let compensationsAreFinal = Rule(.once, "no reset goes back to before a call of a saga")
     package static let keysAreFreed = Rule(.progress, "the calls of objects end, free their keys and expire")
     package static let callsFailForCauses = Rule(.noSurprises, "a call of an object fails only for a cause")
 }

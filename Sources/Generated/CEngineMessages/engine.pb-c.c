@@ -15070,24 +15070,24 @@ static const ProtobufCFieldDescriptor raftoral__engine__made_calls__field_descri
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "undoing_event_id",
+    "saga_event_id",
     8,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_INT64,
     0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__MadeCalls, undoing_event_id),
+    offsetof(Raftoral__Engine__MadeCalls, saga_event_id),
     NULL,
     NULL,
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "last_undoing_run",
+    "last_saga_run",
     9,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_UINT64,
     0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__MadeCalls, last_undoing_run),
+    offsetof(Raftoral__Engine__MadeCalls, last_saga_run),
     NULL,
     NULL,
     0,             /* flags */
@@ -15099,10 +15099,10 @@ static const unsigned raftoral__engine__made_calls__field_indices_by_name[] = {
   5,   /* field[5] = has_other_joins */
   0,   /* field[0] = last_event_id */
   2,   /* field[2] = last_run */
-  8,   /* field[8] = last_undoing_run */
+  8,   /* field[8] = last_saga_run */
   4,   /* field[4] = pending_joins */
   3,   /* field[3] = retention_milliseconds */
-  7,   /* field[7] = undoing_event_id */
+  7,   /* field[7] = saga_event_id */
   1,   /* field[1] = unkept_event_id */
 };
 static const ProtobufCIntRange raftoral__engine__made_calls__number_ranges[1 + 1] =
@@ -17906,12 +17906,12 @@ static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "undo_notice",
+    "saga_notice",
     602,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_MESSAGE,
     offsetof(Raftoral__Engine__OutgoingMessage, content_case),
-    offsetof(Raftoral__Engine__OutgoingMessage, undo_notice),
+    offsetof(Raftoral__Engine__OutgoingMessage, saga_notice),
     &raftoral__engine__parent_execution__descriptor,
     NULL,
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
@@ -17930,11 +17930,11 @@ static const unsigned raftoral__engine__outgoing_message__field_indices_by_name[
   0,   /* field[0] = initiated_event_id */
   8,   /* field[8] = loan */
   6,   /* field[6] = parent_closed */
+  16,   /* field[16] = saga_notice */
   11,   /* field[11] = schedule_order */
   12,   /* field[12] = schedule_report */
   3,   /* field[3] = signal */
   2,   /* field[2] = start_child */
-  16,   /* field[16] = undo_notice */
   1,   /* field[1] = user_metadata */
 };
 static const ProtobufCIntRange raftoral__engine__outgoing_message__number_ranges[6 + 1] =

@@ -1444,12 +1444,12 @@ static const ProtobufCFieldDescriptor raftoral__transferred_object__field_descri
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "undoing_event_id",
+    "saga_event_id",
     9,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_INT64,
     0,   /* quantifier_offset */
-    offsetof(Raftoral__TransferredObject, undoing_event_id),
+    offsetof(Raftoral__TransferredObject, saga_event_id),
     NULL,
     NULL,
     0,             /* flags */
@@ -1464,8 +1464,8 @@ static const unsigned raftoral__transferred_object__field_indices_by_name[] = {
   3,   /* field[3] = place_milliseconds */
   4,   /* field[4] = place_sequence */
   0,   /* field[0] = role */
+  8,   /* field[8] = saga_event_id */
   1,   /* field[1] = state_version */
-  8,   /* field[8] = undoing_event_id */
 };
 static const ProtobufCIntRange raftoral__transferred_object__number_ranges[1 + 1] =
 {

@@ -4923,9 +4923,9 @@ public struct MadeCalls: ComparedByEncoding {
         @usableFromInline var pendingJoins: [Int64]
         @usableFromInline var hasOtherJoins: Bool
         @usableFromInline var hasLapsed: Bool
-        @usableFromInline var undoingEventID: Int64
-        @usableFromInline var lastUndoingRun: LogIndex
-        init(lastEventID: Int64, unkeptEventID: Int64, lastRun: LogIndex, retentionMilliseconds: Int64, pendingJoins: [Int64], hasOtherJoins: Bool, hasLapsed: Bool, undoingEventID: Int64, lastUndoingRun: LogIndex) {
+        @usableFromInline var sagaEventID: Int64
+        @usableFromInline var lastSagaRun: LogIndex
+        init(lastEventID: Int64, unkeptEventID: Int64, lastRun: LogIndex, retentionMilliseconds: Int64, pendingJoins: [Int64], hasOtherJoins: Bool, hasLapsed: Bool, sagaEventID: Int64, lastSagaRun: LogIndex) {
             self.lastEventID = lastEventID
             self.unkeptEventID = unkeptEventID
             self.lastRun = lastRun
@@ -4933,8 +4933,8 @@ public struct MadeCalls: ComparedByEncoding {
             self.pendingJoins = pendingJoins
             self.hasOtherJoins = hasOtherJoins
             self.hasLapsed = hasLapsed
-            self.undoingEventID = undoingEventID
-            self.lastUndoingRun = lastUndoingRun
+            self.sagaEventID = sagaEventID
+            self.lastSagaRun = lastSagaRun
         }
     }
 
@@ -4974,23 +4974,23 @@ public struct MadeCalls: ComparedByEncoding {
         _read { yield _fields.hasLapsed }
         _modify { _own(); yield &_fields.hasLapsed }
     }
-    /// The last one that has initiated a compensating call, or a child that has made one.
-    @inlinable public var undoingEventID: Int64 {
-        _read { yield _fields.undoingEventID }
-        _modify { _own(); yield &_fields.undoingEventID }
+    /// The last one that has initiated a call of a saga, or a child that has made one.
+    @inlinable public var sagaEventID: Int64 {
+        _read { yield _fields.sagaEventID }
+        _modify { _own(); yield &_fields.sagaEventID }
     }
     /// Of its workflow id, among those that have such an event.
-    @inlinable public var lastUndoingRun: LogIndex {
-        _read { yield _fields.lastUndoingRun }
-        _modify { _own(); yield &_fields.lastUndoingRun }
+    @inlinable public var lastSagaRun: LogIndex {
+        _read { yield _fields.lastSagaRun }
+        _modify { _own(); yield &_fields.lastSagaRun }
     }
 
-    public init(lastEventID: Int64 = 0, unkeptEventID: Int64 = 0, lastRun: LogIndex = 0, retentionMilliseconds: Int64 = 0, pendingJoins: [Int64] = [], hasOtherJoins: Bool = false, hasLapsed: Bool = false, undoingEventID: Int64 = 0, lastUndoingRun: LogIndex = 0) {
-        _fields = Fields(lastEventID: lastEventID, unkeptEventID: unkeptEventID, lastRun: lastRun, retentionMilliseconds: retentionMilliseconds, pendingJoins: pendingJoins, hasOtherJoins: hasOtherJoins, hasLapsed: hasLapsed, undoingEventID: undoingEventID, lastUndoingRun: lastUndoingRun)
+    public init(lastEventID: Int64 = 0, unkeptEventID: Int64 = 0, lastRun: LogIndex = 0, retentionMilliseconds: Int64 = 0, pendingJoins: [Int64] = [], hasOtherJoins: Bool = false, hasLapsed: Bool = false, sagaEventID: Int64 = 0, lastSagaRun: LogIndex = 0) {
+        _fields = Fields(lastEventID: lastEventID, unkeptEventID: unkeptEventID, lastRun: lastRun, retentionMilliseconds: retentionMilliseconds, pendingJoins: pendingJoins, hasOtherJoins: hasOtherJoins, hasLapsed: hasLapsed, sagaEventID: sagaEventID, lastSagaRun: lastSagaRun)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(lastEventID: _fields.lastEventID, unkeptEventID: _fields.unkeptEventID, lastRun: _fields.lastRun, retentionMilliseconds: _fields.retentionMilliseconds, pendingJoins: _fields.pendingJoins, hasOtherJoins: _fields.hasOtherJoins, hasLapsed: _fields.hasLapsed, undoingEventID: _fields.undoingEventID, lastUndoingRun: _fields.lastUndoingRun) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(lastEventID: _fields.lastEventID, unkeptEventID: _fields.unkeptEventID, lastRun: _fields.lastRun, retentionMilliseconds: _fields.retentionMilliseconds, pendingJoins: _fields.pendingJoins, hasOtherJoins: _fields.hasOtherJoins, hasLapsed: _fields.hasLapsed, sagaEventID: _fields.sagaEventID, lastSagaRun: _fields.lastSagaRun) }
 }
 
 extension MadeCalls: ProtobufMessage {
@@ -5015,14 +5015,14 @@ extension MadeCalls: ProtobufMessage {
             pendingJoins: FieldReader.numbers(raw.pointee.n_pending_joins, raw.pointee.pending_joins),
             hasOtherJoins: raw.pointee.has_other_joins != 0,
             hasLapsed: raw.pointee.has_lapsed != 0,
-            undoingEventID: raw.pointee.undoing_event_id,
-            lastUndoingRun: try FieldReader.identifier(raw.pointee.last_undoing_run, "raftoral.engine.MadeCalls.last_undoing_run"))
+            sagaEventID: raw.pointee.saga_event_id,
+            lastSagaRun: try FieldReader.identifier(raw.pointee.last_saga_run, "raftoral.engine.MadeCalls.last_saga_run"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
-        if self.lastUndoingRun.rawValue != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.lastUndoingRun.rawValue)) }
-        if self.undoingEventID != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.undoingEventID)) }
+        if self.lastSagaRun.rawValue != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.lastSagaRun.rawValue)) }
+        if self.sagaEventID != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.sagaEventID)) }
         if self.hasLapsed { writer.varint(7, self.hasLapsed ? 1 : 0) }
         if self.hasOtherJoins { writer.varint(6, self.hasOtherJoins ? 1 : 0) }
         if !self.pendingJoins.isEmpty { let mark = writer.count; for element in self.pendingJoins.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(5, since: mark) }
@@ -6388,8 +6388,8 @@ extension OutgoingMessage {
         case expiryQuestion(Temporal.WorkflowExecution)
         /// Tells this parent that its child is or has made a call that it does not keep.
         case callNotice(ParentExecution)
-        /// The same for a call that compensates.
-        case undoNotice(ParentExecution)
+        /// The same for a call of a saga.
+        case sagaNotice(ParentExecution)
     }
 }
 
@@ -6417,7 +6417,7 @@ extension OutgoingMessage: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.content {
-        case .undoNotice(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(602, since: mark) }
+        case .sagaNotice(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(602, since: mark) }
         case .callNotice(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(601, since: mark) }
         case .expiryQuestion(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(600, since: mark) }
         case .childConfirmed(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(400, since: mark) }
@@ -6458,7 +6458,7 @@ extension OutgoingMessage.Content {
         case 400: .childConfirmed(try FieldReader.present(raw.pointee.child_confirmed, "raftoral.engine.OutgoingMessage.child_confirmed"))
         case 600: .expiryQuestion(try FieldReader.present(raw.pointee.expiry_question, "raftoral.engine.OutgoingMessage.expiry_question"))
         case 601: .callNotice(try FieldReader.present(raw.pointee.call_notice, "raftoral.engine.OutgoingMessage.call_notice"))
-        case 602: .undoNotice(try FieldReader.present(raw.pointee.undo_notice, "raftoral.engine.OutgoingMessage.undo_notice"))
+        case 602: .sagaNotice(try FieldReader.present(raw.pointee.saga_notice, "raftoral.engine.OutgoingMessage.saga_notice"))
         default: nil
         }
     }

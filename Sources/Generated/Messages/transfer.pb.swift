@@ -306,10 +306,10 @@ public struct TransferredObject: WireMessage {
     public var callingEventID: Int64
     /// An earlier reset has removed some.
     public var hasDroppedCalls: Bool
-    /// The start of the last call that compensates, or of the last child that has made one.
-    public var undoingEventID: Int64
+    /// The start of the last call of a saga, or of the last child that has made one.
+    public var sagaEventID: Int64
 
-    public init(role: KeyRole = .unspecified, stateVersion: String = "", changedMilliseconds: Int64 = 0, placeMilliseconds: Int64 = 0, placeSequence: Int64 = 0, joiners: [String] = [], callingEventID: Int64 = 0, hasDroppedCalls: Bool = false, undoingEventID: Int64 = 0) {
+    public init(role: KeyRole = .unspecified, stateVersion: String = "", changedMilliseconds: Int64 = 0, placeMilliseconds: Int64 = 0, placeSequence: Int64 = 0, joiners: [String] = [], callingEventID: Int64 = 0, hasDroppedCalls: Bool = false, sagaEventID: Int64 = 0) {
         self.role = role
         self.stateVersion = stateVersion
         self.changedMilliseconds = changedMilliseconds
@@ -318,7 +318,7 @@ public struct TransferredObject: WireMessage {
         self.joiners = joiners
         self.callingEventID = callingEventID
         self.hasDroppedCalls = hasDroppedCalls
-        self.undoingEventID = undoingEventID
+        self.sagaEventID = sagaEventID
     }
 }
 
@@ -345,12 +345,12 @@ extension TransferredObject: ProtobufMessage {
             joiners: try FieldReader.list(raw.pointee.n_joiners, raw.pointee.joiners) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.TransferredObject.joiners") },
             callingEventID: raw.pointee.calling_event_id,
             hasDroppedCalls: raw.pointee.has_dropped_calls != 0,
-            undoingEventID: raw.pointee.undoing_event_id)
+            sagaEventID: raw.pointee.saga_event_id)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
-        if self.undoingEventID != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.undoingEventID)) }
+        if self.sagaEventID != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.sagaEventID)) }
         if self.hasDroppedCalls { writer.varint(8, self.hasDroppedCalls ? 1 : 0) }
         if self.callingEventID != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.callingEventID)) }
         for element in self.joiners.reversed() { writer.text(6, element) }

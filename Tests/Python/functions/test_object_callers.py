@@ -137,6 +137,15 @@ def test_a_caller_that_is_reset_joins_its_calls(bank, key):
     assert bank.cents(key) == [3]
 
 
+def test_a_caller_is_not_reset_to_before_the_calls_of_its_saga(bank):
+    bank.script(call("payer", add(1)))
+    result(caller := bank.start("transfer", "payer", "payee", 1))
+    words = "workflow", "reset", caller.id, "--to", "first-task", "--allow-repeats", "--yes", "--address", bank.address
+    code, output, errors = bank.processes.run(*words)
+    assert code and "a saga has called" in output + errors
+    assert [bank.cents("payer"), bank.cents("payee")] == [[0], [1]]
+
+
 def test_a_call_that_is_reset_reads_the_state_again(bank):
     (holder := bank.hold("again", add(1), id="a")).terminate()
     bank.do("again", add(10))

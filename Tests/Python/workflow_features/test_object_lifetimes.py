@@ -229,15 +229,15 @@ def test_a_call_that_compensates_forbids_a_repair(bank):
     bank.work()
     bank.decide(GIVE_UP)
     assert "saga has compensated" in bank.plan("caller", allows_repeats=True).obstacle
-    assert "saga has compensated" in bank.plan("caller", event_id=4, allows_repeats=True).obstacle
+    assert "a saga has called" in bank.plan("caller", event_id=4, allows_repeats=True).obstacle
 
 
 def test_no_reset_passes_a_compensation_that_is_unfinished(bank):
     bank.caller.run(bank.deposit())
     bank.work()
     bank.decide(bank.deposit("back", -1000, control="undo Account#1"))
-    assert "saga has compensated" in bank.temporal_reset("caller", 4)
-    assert "saga has compensated" in bank.reset("caller", "--to", "first-task", "--allow-repeats", succeeds=False)
+    assert "a saga has called" in bank.temporal_reset("caller", 4)
+    assert "a saga has called" in bank.reset("caller", "--to", "first-task", "--allow-repeats", succeeds=False)
     assert bank.work() == 0
 
 
@@ -249,8 +249,21 @@ def test_no_reset_restarts_a_child_that_has_compensated(bank):
     bank.work()
     bank.decide(bank.deposit("back", -1000, control="undo Account#1"))
     assert bank.work() == 0
-    wait_for("the parent hears of it", lambda: "saga has compensated" in bank.plan("parent", event_id=4, allows_repeats=True).obstacle)
-    assert "saga has compensated" in bank.temporal_reset("parent", 4)
+    wait_for("the parent hears of it", lambda: "a saga has called" in bank.plan("parent", event_id=4, allows_repeats=True).obstacle)
+    assert "a saga has called" in bank.temporal_reset("parent", 4)
+
+
+def test_no_reset_starts_a_child_again_whose_saga_has_called(bank):
+    bank.caller.run(bank.deposit())
+    bank.work()
+    bank.decide(bank.deposit("back", -1000, control="undo Account#1"))
+    bank.work()
+    parent = Player(bank.node.channel, "parent", bank.namespace)
+    parent.run(command("start_child_workflow_execution", workflow_id="caller", workflow_type={"name": "caller"}))
+    parent.history(having="start_child_workflow_execution_failed")
+    parent.complete(parent.task(), GIVE_UP)
+    bank.decide(GIVE_UP)
+    assert "a saga has called" in bank.plan("parent", event_id=4, allows_repeats=True).obstacle
 
 
 def test_a_preview_lists_more_than_three_risks(bank):

@@ -12,3 +12,5 @@ export const STATE_NAME = "raftoral/state";
 export const HELD_HEADER = "raftoral-held";
 /** The header that delays a child call, in milliseconds. */
 export const DELAY_HEADER = "raftoral-delay";
+/** The cluster refuses each reset to before a call with this header. */
+export const SAGA_HEADER = "raftoral-saga";

@@ -109,8 +109,8 @@ package struct Deliveries {
         case .adoption(let adoption): engine.resets.deliver(adoption, from: sender, &change)
         case .expiryQuestion(let caller):
             report(CallerPart.answer(for: caller, in: engine, at: change.now), to: message, of: sender, &change)
-        case .callNotice(let notice): CallerPart.take(notice: notice, isUndoing: false, in: engine, &change)
-        case .undoNotice(let notice): CallerPart.take(notice: notice, isUndoing: true, in: engine, &change)
+        case .callNotice(let notice): CallerPart.take(notice: notice, isOfSaga: false, in: engine, &change)
+        case .sagaNotice(let notice): CallerPart.take(notice: notice, isOfSaga: true, in: engine, &change)
         case .scheduleOrder, .scheduleReport, .childConfirmed, nil: return
         }
     }

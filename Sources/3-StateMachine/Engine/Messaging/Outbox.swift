@@ -137,7 +137,7 @@ package struct OutboxPart: RunPart {
         case .scheduleOrder, .scheduleReport, .childConfirmed: []
         case .parentClosed(let closed): names(closed.child)
         case .expiryQuestion(let caller): names(caller)
-        case .callNotice(let parent), .undoNotice(let parent): names(parent.execution)
+        case .callNotice(let parent), .sagaNotice(let parent): names(parent.execution)
         case .loan(let loan):
             names(.init(workflowID: loan.workflowID))
                 + (loan.step == .repay ? [.index(run.localParent)] : [])
@@ -218,7 +218,7 @@ extension OutgoingMessage {
         case .scheduleOrder(let order): order.command.count
         case .scheduleReport(let report): report.outcome.map { $0.result.count + $0.failure.count } ?? 0
         case .completion(let completion): completion.outcome?.content.count ?? 0
-        case .cancel, .parentClosed, .childConfirmed, .loan, .adoption, .expiryQuestion, .callNotice, .undoNotice, nil:
+        case .cancel, .parentClosed, .childConfirmed, .loan, .adoption, .expiryQuestion, .callNotice, .sagaNotice, nil:
             0
         }
     }

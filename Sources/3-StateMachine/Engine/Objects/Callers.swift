@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngineMessages
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 extension Execution { package var calling: CallerPart { CallerPart(run: self) } }
@@ -12,8 +13,9 @@ extension Execution { package var calling: CallerPart { CallerPart(run: self) } 
 ///
 /// No run keeps the calls of its children or successors, or an endless workflow would keep all of them.
 ///
-/// A compensating call is final. The run of a reset to before it would join the undone calls, and count them as done. Its parent's
-/// would do the same through the restarted child. So no consent allows such a reset.
+/// The calls of a saga, and those that compensate, are final. The run of a reset to before one may end without reaching it, so that
+/// nothing undoes it. Or it joins a call that was undone, and counts that as done. A parent's run would do the same through the
+/// restarted child. So no consent allows such a reset.
 /// - State: `madeCalls`.
 package struct CallerPart: RunPart {
     package let run: Execution
@@ -24,6 +26,9 @@ package struct CallerPart: RunPart {
     private var made: MadeCalls { run.state.madeCalls ?? MadeCalls() }
     /// This run, an earlier one of its workflow id, or a descendant has made a call.
     package var knowsCalls: Bool { run.state.madeCalls != nil }
+
+    /// One of them was a call of a saga.
+    package var knowsSagaCalls: Bool { lastSagaRun > 0 }
 
     /// The run that has begun this history. Resets keep it.
     private var originID: String {
@@ -36,9 +41,9 @@ package struct CallerPart: RunPart {
     /// The last run of the workflow id that has made a call, itself or by a child.
     private var lastCallingRun: LogIndex { run.hold.isImported && made.lastEventID > 0 ? run.id.index : made.lastRun }
 
-    /// The same for a compensating call.
-    private var lastUndoingRun: LogIndex {
-        run.hold.isImported && made.undoingEventID > 0 ? run.id.index : made.lastUndoingRun
+    /// The same for a call of a saga.
+    private var lastSagaRun: LogIndex {
+        run.hold.isImported && made.sagaEventID > 0 ? run.id.index : made.lastSagaRun
     }
 
     /// For how long the run keeps its calls at least. Once this is 0, it stays so.
@@ -60,11 +65,18 @@ package struct CallerPart: RunPart {
                 made.pendingJoins.remove(at: index)
             }
         }
-        if Self.isCompensation(control: child.control) { noteCompensation(at: eventID) }
+        if Self.isCompensation(control: child.control) || Self.isInSaga(header: child.header) {
+            noteSagaCall(at: eventID)
+        }
     }
 
     /// - Parameter control: of the start of a call. Our SDKs put the id of the operation there.
     package static func isCompensation(control: String) -> Bool { control.hasPrefix("undo ") }
+
+    /// Field 1 of `Header` is a map, whose entries have their key in field 1.
+    private static func isInSaga(header: [UInt8]) -> Bool {
+        NumberedFields(header[...]).parts(1).contains { $0.text(1) == "raftoral-saga" }
+    }
 
     /// Nil for a call, which a reset of its parent joins instead of starting it again.
     private var noticeForParent: ParentExecution? {
@@ -81,11 +93,11 @@ package struct CallerPart: RunPart {
         run.state.madeCalls = made
     }
 
-    private func noteCompensation(at eventID: Int64) {
+    private func noteSagaCall(at eventID: Int64) {
         var made = self.made
-        if made.lastUndoingRun != run.id.index, let notice = noticeForParent { run.outbox.send(.undoNotice(notice)) }
-        made.lastUndoingRun = run.id.index
-        made.undoingEventID = max(made.undoingEventID, eventID)
+        if made.lastSagaRun != run.id.index, let notice = noticeForParent { run.outbox.send(.sagaNotice(notice)) }
+        made.lastSagaRun = run.id.index
+        made.sagaEventID = max(made.sagaEventID, eventID)
         run.state.madeCalls = made
     }
 
@@ -110,7 +122,7 @@ package struct CallerPart: RunPart {
     }
 
     /// The event of the notice has led to a call that its run does not keep. That run may have been reset or continued since.
-    static func take(notice: ParentExecution, isUndoing: Bool, in engine: ExecutionMachine, _ change: inout Change) {
+    static func take(notice: ParentExecution, isOfSaga: Bool, in engine: ExecutionMachine, _ change: inout Change) {
         func mark(_ parent: Execution, _ change: inout Change) {
             engine.update(parent, &change) { parent, _ in
                 parent.calling.noteCall { made in
@@ -118,31 +130,31 @@ package struct CallerPart: RunPart {
                     // The notice may be about a call that a reset has removed from the history.
                     if !made.pendingJoins.isEmpty || made.hasOtherJoins { made.hasLapsed = true }
                 }
-                if isUndoing { parent.calling.noteCompensation(at: notice.initiatedEventID) }
+                if isOfSaga { parent.calling.noteSagaCall(at: notice.initiatedEventID) }
             }
         }
         let named = engine.lookUp(workflowID: notice.execution.workflowID, runID: notice.execution.runID)
         if let named { mark(named, &change) }
         guard let newest = engine.lookUp(workflowID: notice.execution.workflowID), newest !== named else { return }
         if newest.calling.isOfReset { return mark(newest, &change) }
-        guard let index = named?.id.index, isUndoing || newest.calling.made.lastRun < index else { return }
+        guard let index = named?.id.index, isOfSaga || newest.calling.made.lastRun < index else { return }
         var made = newest.calling.made
         made.lastRun = max(made.lastRun, index)
-        if isUndoing { made.lastUndoingRun = max(made.lastUndoingRun, index) }
+        if isOfSaga { made.lastSagaRun = max(made.lastSagaRun, index) }
         engine.update(newest, &change) { newest, _ in newest.state.madeCalls = made }
     }
 
     // MARK: - Resets
 
-    /// Why a reset that `dropsCompensation` is refused. It continues the words "cannot be reset to this event, because".
-    package static let compensationObstacle =
-        "a saga has compensated with the call of an object since then, in this run, a child or a later run. "
-        + "The new run would count the undone calls as done: choose a later event of the newest run, or start it with a new id"
+    /// Why a reset that `dropsSagaCall` is refused. It continues the words "cannot be reset to this event, because".
+    package static let sagaObstacle =
+        "a saga has called an object since then, in this run, a child or a later run. The new run could leave that call "
+        + "uncompensated, or count an undone one as done: choose a later event of the newest run, or cancel it and start anew"
 
-    /// Whether the run of a reset to this event would not know of a compensating call.
+    /// Whether the run of a reset to this event would not know of a call of a saga.
     /// - Parameter newest: of the workflow id.
-    package func dropsCompensation(from pointID: Int64, newest: Execution?) -> Bool {
-        made.undoingEventID >= pointID || newest?.calling.lastUndoingRun ?? 0 > run.id.index
+    package func dropsSagaCall(from pointID: Int64, newest: Execution?) -> Bool {
+        made.sagaEventID >= pointID || newest?.calling.lastSagaRun ?? 0 > run.id.index
     }
 
     /// Whether a reset to this event may make a call again that has expired, or that no run keeps until then.
@@ -170,11 +182,11 @@ package struct CallerPart: RunPart {
     func pass(toReset next: ResetRun, _ change: borrowing Change) throws(ExecutionRejection) {
         guard next.namespace.hasObjects, knowsCalls || next.newest?.calling.knowsCalls == true else { return }
         // A repair may retry a failed compensation, and then joins those after it. Its planner refuses all other cases.
-        if next.command.repair == nil, !change.injectedBugs.dropsCompensations,
-            dropsCompensation(from: next.pointID, newest: next.newest)
+        if next.command.repair == nil, !change.injectedBugs.dropsSagaCalls,
+            dropsSagaCall(from: next.pointID, newest: next.newest)
         {
             throw .precondition(
-                "workflow '\(run.request.workflowID)' cannot be reset to this event, because \(Self.compensationObstacle)"
+                "workflow '\(run.request.workflowID)' cannot be reset to this event, because \(Self.sagaObstacle)"
             )
         }
         let jumps = next.namespace.jumps
@@ -187,7 +199,7 @@ package struct CallerPart: RunPart {
         }
         let hasLapsed = !areKept(newest: next.newest, at: change.now, jumps)
         var passed = MadeCalls()
-        passed.undoingEventID = min(made.undoingEventID, next.pointID - 1)
+        passed.sagaEventID = min(made.sagaEventID, next.pointID - 1)
         var pending = Set(made.pendingJoins)
         for id in 1...run.history.count {
             guard case .startChildWorkflowExecutionInitiatedEventAttributes(let child)? = run.history[id] else {
@@ -230,7 +242,7 @@ package struct CallerPart: RunPart {
         guard knowsCalls else { return }
         var passed = next.madeCalls ?? MadeCalls()
         passed.lastRun = lastCallingRun
-        passed.lastUndoingRun = lastUndoingRun
+        passed.lastSagaRun = lastSagaRun
         next.madeCalls = passed
     }
 

@@ -73,7 +73,7 @@ extension CallerPart {
         var marked = object ?? TransferredObject(role: .caller)
         marked.callingEventID = made.unkeptEventID
         marked.hasDroppedCalls = made.hasOtherJoins || !made.pendingJoins.isEmpty
-        marked.undoingEventID = made.undoingEventID
+        marked.sagaEventID = made.sagaEventID
         return marked.describesCalls ? marked : object
     }
 
@@ -81,14 +81,14 @@ extension CallerPart {
         guard let object, object.describesCalls else { return }
         var made = run.state.madeCalls ?? MadeCalls()
         made.unkeptEventID = max(made.unkeptEventID, object.callingEventID)
-        made.undoingEventID = object.undoingEventID
+        made.sagaEventID = object.sagaEventID
         (made.hasOtherJoins, made.hasLapsed) = (object.hasDroppedCalls, object.hasDroppedCalls)
         run.state.madeCalls = made
     }
 }
 
 extension TransferredObject {
-    fileprivate var describesCalls: Bool { callingEventID > 0 || undoingEventID > 0 || hasDroppedCalls }
+    fileprivate var describesCalls: Bool { callingEventID > 0 || sagaEventID > 0 || hasDroppedCalls }
 }
 
 extension ExecutionState {

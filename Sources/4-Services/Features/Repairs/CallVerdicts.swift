@@ -26,9 +26,9 @@ struct CallVerdicts {
         return base.calling.mayRepeatCalls(from: pointID, newest: newest, at: scope.milliseconds, scope.jumps)
     }
 
-    /// Whether the new run would count calls as done that a saga has undone.
-    func dropsCompensation(of run: Execution, from pointID: Int64) throws -> Bool {
-        try run.calling.dropsCompensation(from: pointID, newest: family.run(of: run.request.workflowID))
+    /// Whether the new run would not know of a call that a saga has made.
+    func dropsSagaCall(of run: Execution, from pointID: Int64) throws -> Bool {
+        try run.calling.dropsSagaCall(from: pointID, newest: family.run(of: run.request.workflowID))
     }
 
     /// Throws if the run is a call that cannot continue from this event.

@@ -150,9 +150,6 @@ struct RepairPlanner {
         }
         try compare(run, steps, point, options, level: 0, &plan)
         (plan.summary, plan.eventID) = (point.summary, eventID)
-        if try CallVerdicts(family: family).dropsCompensation(of: run, from: eventID) {
-            return plan.refuse("The run cannot be reset to this event, because \(CallerPart.compensationObstacle).")
-        }
         guard let notice = plan.compensationNotice else { return }
         // The task that has begun an unfinished compensation begins it again, unless the code has changed.
         let continues = steps.all.filter(point.drops).allSatisfy {
@@ -184,8 +181,12 @@ struct RepairPlanner {
         plan = difference.plan
         let onlyCompensates = point.onlyCompensates(steps)
         let resumesSaga = onlyCompensates && steps.all.filter(point.drops).allSatisfy(\.isCompensation)
-        if !resumesSaga, plan.compensationNotice == nil, try calls.dropsCompensation(of: run, from: point.eventID) {
-            plan.add(.compensated, RepeatedStep(kind: "call", name: "of an object", count: 1))
+        let restartsSaga = plan.brokenConditions.contains(SafetyCondition.keepsSagaCalls.rawValue)
+        // A repair past a compensation gets a refusal with more advice.
+        if point.reason == .choice || plan.compensationNotice == nil,
+            try restartsSaga || !resumesSaga && calls.dropsSagaCall(of: run, from: point.eventID)
+        {
+            plan.refuse("The run cannot continue from event \(point.eventID), because \(CallerPart.sagaObstacle).")
         }
         plan.close()
         plan.checkWanted(run, onlyCompensates: onlyCompensates)

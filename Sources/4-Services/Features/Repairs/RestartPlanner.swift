@@ -44,6 +44,7 @@ struct RestartPlanner {
         guard let run = try family.run(of: id) else {
             return RepairPlan(obstacle: "\(title) would start again, and its run is no longer stored.")
         }
+        if run.calling.knowsSagaCalls { plan.add(risks: [], against: [SafetyCondition.keepsSagaCalls.rawValue]) }
         let newest = try checkRuns(upTo: run, after: 0, title, level: level, &plan)
         // Temporal's SDKs give each child a new id, unless the code chooses one.
         if run.isRunning, newest?.isOfFunction == true || run.isSwiftWorkflow || !run.pausedSteps.isEmpty {

@@ -15,6 +15,8 @@ enum SafetyCondition: String {
     case sameInput
     /// No other call holds the key of a call, or has changed its state. No consent replaces this.
     case hasKey
+    /// No child starts again whose saga has called an object. No consent replaces this either.
+    case keepsSagaCalls
 }
 
 extension RepairPlan {

@@ -17,7 +17,7 @@ extension InjectedBug {
                 """)
         },
         objectBug("a reset forgets a compensation", .compensationsAreFinal) {
-            $0.nodeBugs = .dropsCompensations
+            $0.nodeBugs = .dropsSagaCalls
             $0.plan = try? Plan(
                 """
                 nodes 1 shards 1 archive false

@@ -2878,13 +2878,13 @@ struct  Raftoral__Engine__MadeCalls
    */
   protobuf_c_boolean has_lapsed;
   /*
-   * the last one that has initiated a compensating call, or a child that has made one
+   * the last one that has initiated a call of a saga, or a child that has made one
    */
-  int64_t undoing_event_id;
+  int64_t saga_event_id;
   /*
    * of its workflow id, among those that have such an event
    */
-  uint64_t last_undoing_run;
+  uint64_t last_saga_run;
 };
 #define RAFTORAL__ENGINE__MADE_CALLS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__made_calls__descriptor) \
@@ -3618,7 +3618,7 @@ typedef enum {
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_CHILD_CONFIRMED = 400,
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_EXPIRY_QUESTION = 600,
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_CALL_NOTICE = 601,
-  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_UNDO_NOTICE = 602
+  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_SAGA_NOTICE = 602
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT__CASE)
 } Raftoral__Engine__OutgoingMessage__ContentCase;
 
@@ -3662,9 +3662,9 @@ struct  Raftoral__Engine__OutgoingMessage
      */
     Raftoral__Engine__ParentExecution *call_notice;
     /*
-     * the same for a call that compensates
+     * the same for a call of a saga
      */
-    Raftoral__Engine__ParentExecution *undo_notice;
+    Raftoral__Engine__ParentExecution *saga_notice;
   };
 };
 #define RAFTORAL__ENGINE__OUTGOING_MESSAGE__INIT \

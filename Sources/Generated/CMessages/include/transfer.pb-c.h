@@ -237,9 +237,9 @@ struct  Raftoral__TransferredObject
    */
   protobuf_c_boolean has_dropped_calls;
   /*
-   * the start of the last call that compensates, or of the last child that has made one
+   * the start of the last call of a saga, or of the last child that has made one
    */
-  int64_t undoing_event_id;
+  int64_t saga_event_id;
 };
 #define RAFTORAL__TRANSFERRED_OBJECT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__transferred_object__descriptor) \

@@ -21,6 +21,8 @@ from ..state import changed
 from .identity import identity
 
 _DELAY_HEADER = "raftoral-delay"
+# The cluster refuses each reset to before such a call.
+_SAGA_HEADER = "raftoral-saga"
 
 
 class ObjectCall(Child):
@@ -98,6 +100,8 @@ def prepare_call(
     if "delay" in options:
         span = duration(options["delay"])
         values.put(span["seconds"] * 1_000 + span["nanos"] // 1_000_000, header.fields[_DELAY_HEADER])
+    if run.sagas:
+        values.put(None, header.fields[_SAGA_HEADER])
     operation_id = well_formed(run.next_id(name))
     start = command(
         "start_child_workflow_execution", workflow_id=options.get("id") or callee.workflow_id(run.key(keys_name)), input=whole,

@@ -6,7 +6,7 @@ import { milliseconds } from "../../wire/durations";
 import { ending, errorOf } from "../../wire/failures";
 import { isRecord } from "../../wire/json";
 import type { Model } from "../../wire/models";
-import { DELAY_HEADER, FORMAT_HEADER } from "../../wire/names";
+import { DELAY_HEADER, FORMAT_HEADER, SAGA_HEADER } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
 import { type Notes, notesOf, STRICT, withNotes } from "../../wire/rules";
 import { type Command, CommandType, type Header, ParentClosePolicy, type Payloads } from "../../wire/schema";
@@ -73,6 +73,7 @@ export class PlannedCall {
     const header = run.headerFor(keys, isAwaited);
     header.fields[FORMAT_HEADER] = put(true);
     if (delay) header.fields[DELAY_HEADER] = put(Math.min(Math.max(Math.ceil(milliseconds(delay)), 0), Number.MAX_SAFE_INTEGER));
+    if (run.sagas.size) header.fields[SAGA_HEADER] = put(true);
     this.keys = uuid5(run.originalId, keys);
     const fields = fn.callFields(id ?? this.keys, input);
     this.claim(fields);

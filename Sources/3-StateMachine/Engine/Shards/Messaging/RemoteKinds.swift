@@ -27,7 +27,7 @@ extension OutboxPart {
         case .adoption(let adoption): .workflow(adoption.child.execution.workflowID)
         case .loan(let loan): .workflow(loan.workflowID)
         case .expiryQuestion(let caller): .workflow(caller.workflowID)
-        case .callNotice(let parent), .undoNotice(let parent): .workflow(parent.execution.workflowID)
+        case .callNotice(let parent), .sagaNotice(let parent): .workflow(parent.execution.workflowID)
         case .completion: nil
         }
     }
@@ -45,7 +45,7 @@ extension RemoteMessage {
         case .childConfirmed(let child): name(child.runID)
         case .adoption(let adoption): name(adoption.runID)
         case .expiryQuestion(let caller): name(caller.runID)
-        case .callNotice(let parent), .undoNotice(let parent): name(parent.execution.runID)
+        case .callNotice(let parent), .sagaNotice(let parent): name(parent.execution.runID)
         case .loan(let loan) where loan.step == .repay: [.index(loan.run)]
         default: []
         }
@@ -72,8 +72,8 @@ extension Deliveries {
         case .adoption(let adoption): return engine.resets.act(on: adoption, by: remote.sender, &change)
         case .loan(let loan): return act(on: loan, from: remote.sender, &change)
         case .expiryQuestion(let caller): return CallerPart.answer(for: caller, in: engine, at: change.now)
-        case .callNotice(let notice): CallerPart.take(notice: notice, isUndoing: false, in: engine, &change)
-        case .undoNotice(let notice): CallerPart.take(notice: notice, isUndoing: true, in: engine, &change)
+        case .callNotice(let notice): CallerPart.take(notice: notice, isOfSaga: false, in: engine, &change)
+        case .sagaNotice(let notice): CallerPart.take(notice: notice, isOfSaga: true, in: engine, &change)
         case .completion, nil: break
         }
         return MessageAnswer(outcome: .done)

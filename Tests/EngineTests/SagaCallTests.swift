@@ -4,8 +4,8 @@ import XCTest
 
 @testable import RaftoralEngine
 
-/// No reset goes back to before a call that compensates, because its run would join the undone calls.
-final class CompensatingCallTests: XCTestCase {
+/// No reset goes back to before a call of a saga, or one that compensates.
+final class SagaCallTests: XCTestCase {
     private let bench = Bench.withObjects()
     private let debit = callID("debit")
     private let refund = callID("refund")
@@ -27,8 +27,19 @@ final class CompensatingCallTests: XCTestCase {
 
     private func isRefused(_ run: Execution, at eventID: Int64 = 4) -> Bool {
         let result = bench.reset(run, to: eventID, consents: true)
-        XCTAssertNotEqual(result.beginsRun, result.refuses("has compensated"), "\(result)")
+        XCTAssertNotEqual(result.beginsRun, result.refuses("a saga has called"), "\(result)")
         return !result.beginsRun
+    }
+
+    func test_aCallWithinASagaForbidsEarlierPointsOfItsCallerAndTheParent() {
+        var child = Temporal.StartChildWorkflowExecutionCommandAttributes(
+            workflowID: debit, workflowType: .init(name: "Log"))
+        child.header = Temporal.Memo(fields: ["raftoral-saga": Temporal.Payload().encoded()]).encoded()
+        bench.start()
+        bench.decide(.startChild("child"))
+        bench.decide(.startChildWorkflowExecutionCommandAttributes(child), in: "child")
+        XCTAssertTrue(isRefused(bench.run("child")))
+        XCTAssertTrue(isRefused(bench.run))
     }
 
     func test_anUnfinishedCompensationForbidsEachEarlierPoint() {

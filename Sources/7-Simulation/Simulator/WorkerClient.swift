@@ -174,9 +174,12 @@ final class WorkerClient {
         }
     }
 
-    /// After a restore or a recovery, a single attempt whose end nobody has seen waits for an operator.
+    /// After a restore, a recovery or a slow switch, a single attempt whose end nobody has seen waits for an operator.
+    /// After a switch, its worker first gets time to report.
     private func answerAttemptInDoubt(of run: StartedRun) {
-        guard simulation.statistics.restores + simulation.statistics.recoveries > 0 else { return }
+        let statistics = simulation.statistics
+        let isAfterSwitch = statistics.promotedAt.map { simulation.world.now > $0 + .seconds(45) } ?? false
+        guard statistics.restores + statistics.recoveries > 0 || isAfterSwitch else { return }
         let request = GetPausedStepsRequest(workflowID: run.workflowID, runUUID: run.runID)
         connection.insist(GetPausedStepsRequest.methodPath, request, GetPausedStepsRequest.Answer.self) {
             [unowned self] result in

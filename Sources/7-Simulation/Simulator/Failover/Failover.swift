@@ -215,6 +215,7 @@ final class Failover {
         if fence.fencedAt == nil, isFenced { fence.fencedAt = old.world.now }
         guard promotedDisk == nil, member.joinedGroup == nil else { return }
         member.log.record("is promoted")
+        old.statistics.promotedAt = old.world.now
         promotedDisk = member.disk.copy()
     }
 

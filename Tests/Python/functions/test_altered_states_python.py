@@ -18,7 +18,7 @@ from raftoral._wire import values
 from raftoral._wire.states import StateType
 from typing_extensions import TypedDict
 
-from functions.test_object_states_python import call, model, stored
+from functions.state_changes import call, model, stored
 
 Status, Renumbered = enum.Enum("Status", "HELD SOLD"), enum.Enum("SeatStatus", "FREE HELD SOLD")
 Renamed = enum.Enum("SeatStatus", "HELD SOLD")

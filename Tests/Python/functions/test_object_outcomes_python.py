@@ -9,8 +9,8 @@ import anyio
 import pytest
 import raftoral
 
+from functions.cart_shop import Shop, until
 from functions.sites import needs_raftoral
-from functions.test_object_tasks_python import Shop, until
 
 pytestmark = needs_raftoral
 

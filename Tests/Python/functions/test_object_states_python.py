@@ -14,22 +14,11 @@ import pytest
 import raftoral
 from raftoral._wire.states import StateType
 
-
-def model(name, /, **fields):
-    return pydantic.create_model(name, **fields)
+from functions.state_changes import call, model, stored
 
 
 def dataclass(name, /, **fields):
     return make_dataclass(name, [(key, hint, field(default_factory=lambda one=one: one)) for key, (hint, one) in fields.items()])
-
-
-def call(cls, payload, change=lambda state: None):
-    value, unknown = (state := StateType("Cart", cls, False)).read(payload)
-    return state.write(change(value) or value, unknown)
-
-
-def stored(value):
-    return StateType("Cart", type(value), False).write(value)
 
 
 @pytest.mark.parametrize("make", [model, dataclass])

@@ -1,7 +1,6 @@
 """Objects with the parts of Python that TypeScript lacks, and with code that changes. The worker runs in the test's process."""
 
 import asyncio
-import dataclasses
 import os
 import uuid
 
@@ -10,52 +9,16 @@ import grpc
 import pytest
 import raftoral
 
+from functions.cart_shop import Shop, until
 from functions.sites import needs_raftoral
 from support.grpc_proxy import Proxy
-from support.nodes import PATIENCE
 
 pytestmark = needs_raftoral
-
-
-@dataclasses.dataclass
-class Cart:
-    items: list[str] = dataclasses.field(default_factory=list)
-    token: uuid.UUID = dataclasses.field(default_factory=uuid.uuid4)
-
-
-class Shop:
-    def __init__(self, address, is_strict=False):
-        self.address, self.app = address, raftoral.App(uuid.uuid4().hex, strict=is_strict)
-        self.carts = self.app.object(self.app.queue, Cart)
-
-        @self.carts.method
-        async def put(ctx, item: str, *, is_stubborn: bool = False) -> int:
-            try:
-                if is_stubborn:
-                    await ctx.receive("never")
-            except asyncio.CancelledError:
-                pass
-            ctx.state.items.append(item)
-            return len(ctx.state.items)
-
-        self.put = put.of("ada")
-
-    def run(self, work, **options):
-        async def serve():
-            async with self.app.serve(self.address, **options), asyncio.timeout(PATIENCE):
-                return await work()
-
-        return asyncio.run(serve())
 
 
 @pytest.fixture
 def shop(address):
     return Shop(address)
-
-
-async def until(condition):
-    while not condition():
-        await asyncio.sleep(0.01)
 
 
 @pytest.mark.parametrize("scope", ["timeout", "anyio", "task"])

@@ -80,7 +80,8 @@ def test_a_shutdown_gives_back_an_attempt_that_waits(site, scarce):
     worker, _ = crowd(site, **{scarce: 1})
     worker.send(signal.SIGTERM)
     assert worker.wait() == 0
-    assert [one.application_failure_info.type for one in site.failures if one.source == UNBEGUN] == ["Aborted"]
+    # The report may overtake the notice of the shutdown. An open poll then gets the attempt again, and gives it back again.
+    assert {one.application_failure_info.type for one in site.failures if one.source == UNBEGUN} == {"Aborted"}
     site.open_gate("up")
     site.worker(queues=[f"{site.queue}-other"])
     site.await_effect("second")

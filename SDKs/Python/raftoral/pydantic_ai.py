@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Any, Generic, TypeVar, Unpack
 
-from pydantic_ai import Agent, AgentRunError, AgentRunResult, UserError
+from pydantic_ai import Agent, AgentRunError, AgentRunResult, UserError, _output
 from pydantic_ai._run_context import get_current_run_context
 from pydantic_ai.durable_exec import replay_scope
 from pydantic_ai.messages import ModelMessage, ModelResponse, UserContent
@@ -20,6 +20,7 @@ from pydantic_ai.models import infer_model
 from ._agents import pydantic_callbacks as callbacks
 from ._agents.agent_run import AgentRun, make_failure
 from ._agents.options import AgentOptions, ToolCall
+from ._agents.pydantic_parsers import Parsing
 from ._agents.pydantic_steps import Durability
 from ._replay.context import Context
 
@@ -75,7 +76,9 @@ class _DurableAgent(Generic[Output]):
         steps = AgentRun(self._ctx, self._options)
         agent, began = self._prepared(steps, arguments), datetime.fromtimestamp(steps.run.time(), UTC)
         run_id = arguments.get("run_id") or steps.run.key(steps.id)
-        arguments |= {"run_id": run_id, "infer_name": False, "capabilities": [Durability(steps)]}
+        output = arguments.get("output_type")
+        parsing = Parsing(steps, functools.cache(lambda: _output.OutputSchema.build(output) if output else agent._output_schema))
+        arguments |= {"run_id": run_id, "infer_name": False, "capabilities": [Durability(steps, parsing)]}
         steps.is_nested = lambda: getattr(get_current_run_context(), "run_id", run_id) != run_id
 
         async def loop() -> Any:

@@ -9,7 +9,7 @@ from agents import Agent, GuardrailFunctionOutput, RunContextWrapper, ToolGuardr
 from openai import AsyncOpenAI
 from raftoral.openai_agents import durable
 
-from functions.agent_tools import TOOLS, Basket, Receipt, pay, record, refund
+from functions.agent_tools import RELEASES, TOOLS, Basket, Receipt, Ticket, pay, record, refund, reserve, unusual
 
 LIMIT, LimitError = {"max_turns": 1}, agents.MaxTurnsExceeded
 LENIENT = {"run_config": agents.RunConfig(tool_not_found_behavior="return_error_to_model")}
@@ -89,6 +89,21 @@ AGENTS = {
         output_guardrails=[agents.output_guardrail(screen)],
     ),
 }
+for name, (order_type, ship) in RELEASES.items():
+    shipping = [function_tool(ship, name_override="ship", needs_approval=True)]
+    AGENTS[name] = Agent("shipping", model="scripted", tools=shipping, output_type=order_type)
+AGENTS["unusual"] = Agent("unusual", model="scripted", tools=[function_tool(unusual), function_tool(reserve)])
+AGENTS["listing"] = Agent("listing", model="scripted", output_type=list[Ticket])
+
+
+async def keep(run, ticket):
+    await run.context.ctx.options(name=f"keep-{ticket.id}").step(record, "kept")
+
+
+clerk = AGENTS["current"].as_tool("clerk", "", parameters=Ticket, input_builder=lambda given: TICKET_SCRIPT % given["params"]["id"])
+TICKET_SCRIPT = '{"script": "%s", "turns": ["{}"]}'
+desk = Agent("desk", model="scripted", tools=[clerk])
+AGENTS["desk"] = Agent("door", model="scripted", handoffs=[agents.handoff(desk, on_handoff=keep, input_type=Ticket)])
 
 
 async def turn(ctx, agent, prompt, former, options, arguments):

@@ -3,12 +3,12 @@
 import asyncio
 import contextlib
 
-from pydantic_ai import Agent, ModelRetry, RunContext, Tool, ToolOutput, UsageLimitExceeded, UsageLimits
+from pydantic_ai import Agent, ModelRetry, PromptedOutput, RunContext, Tool, ToolOutput, UsageLimitExceeded, UsageLimits
 from pydantic_ai.capabilities import Hooks
 from pydantic_ai.toolsets import FunctionToolset
 from raftoral.pydantic_ai import durable
 
-from functions.agent_tools import TOOLS, Basket, Receipt, pay, record, refund
+from functions.agent_tools import RELEASES, TOOLS, Basket, Receipt, Ticket, pay, record, refund, reserve, unusual
 
 MODEL = "openai-chat:scripted"
 LIMIT, LimitError = {"usage_limits": UsageLimits(request_limit=1)}, UsageLimitExceeded
@@ -69,6 +69,17 @@ AGENTS = {
     "hooked": Agent(model, capabilities=[hooks]),
     "remote_tools": Agent(model, toolsets=[lambda _: FunctionToolset([pay])]),
 }
+for name, (order_type, ship) in RELEASES.items():
+    AGENTS[name] = Agent(model, tools=[Tool(ship, name="ship", requires_approval=True)], output_type=order_type)
+AGENTS["unusual"] = Agent(model, tools=[unusual, reserve])
+AGENTS["listing"] = Agent(model, output_type=PromptedOutput([list[Ticket], Receipt]))
+
+
+async def file(ticket: Ticket, copies: int = 1) -> str:
+    return f"{ticket.id} {copies}"
+
+
+AGENTS["filing"] = Agent(model, output_type=ToolOutput(file, name="file"))
 
 
 @hooks.on.before_run

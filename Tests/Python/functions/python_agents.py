@@ -47,6 +47,15 @@ async def chat(ctx, prompts, options):
 
 
 @app.function
+async def review(ctx, prompt, options):
+    """Returns the output before and after a wait."""
+    _, output, messages, _ = await turn(ctx, prompt, **options)
+    former = await ctx.options(name=f"save-{hashlib.sha256(messages.encode()).hexdigest()}").step(record, f"output {output}")
+    await ctx.receive("go")
+    return [former, f"output {output}"]
+
+
+@app.function
 async def catch(ctx, prompt, options):
     try:
         await turn(ctx, prompt, **options)

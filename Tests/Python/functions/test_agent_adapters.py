@@ -259,14 +259,126 @@ def test_a_call_of_an_unknown_tool_stays_so_after_a_deploy_adds_the_tool(site, m
 
 
 def test_all_workers_judge_arguments_as_the_one_that_has_called_the_model(site, model):
-    """OpenAI Agents validates them within the tool's step."""
+    """OpenAI Agents ignores an unknown argument."""
     only(site, framework="pydantic")
     turn = [call("pay", cents=5, note="a")]
     run = ask_during_deploy(site, model, script(turn), "usual", "with_note")
     assert "note" in result(run) and site.effects(run) == []
     run = ask_during_deploy(site, model, script(turn), "with_note", "usual")
-    assert "refuses arguments" in site.stall(run).message
+    assert "refuses what was valid" in site.stall(run).message
     run.terminate()
+
+
+def variants(*values):
+    return [pytest.param(one, marks=pytest.mark.variant) for one in values]
+
+
+def answer(site, **fields):
+    return [call("final_result", **fields)] if site.options["framework"] == "pydantic" else json.dumps(fields)
+
+
+def review(site, *turns, deployed=None, **options):
+    only(site, cache=0)
+    run = site.start("review", script(*turns), options)
+    entries(site, run, "output")
+    if deployed:
+        deploy(site, run.id, deployed)
+    run.signal("go")
+    return run
+
+
+def same_output(run):
+    former, later = result(run)
+    assert former == later
+    return later
+
+
+def approve_shipping(site, deployed, **arguments):
+    only(site, cache=0)
+    prompt = script([call("ship", cents=5, way="air", **arguments)], answer(site))
+    run = site.start("ask", prompt, {"agent": "current", "tool_options": {"ship": {"backoff": 0.01}}})
+    name = entries(site, run, "asked ship")[0]["what"].split()[-1]
+    deploy(site, run.id, deployed)
+    run.signal(name, True)
+    return run
+
+
+def stall_before_end(site, run):
+    wait_for("a stall or an end", lambda: site.events(run, "workflow_task_failed") or site.events(run, "workflow_execution_completed"))
+    assert site.events(run, "workflow_task_failed")
+    return site.stall(run).message
+
+
+def shipments(site, run):
+    return [one for one in site.effects(run) if one.startswith("shipped")]
+
+
+@pytest.mark.parametrize("former", ["no_field", *variants("no_parameter", "no_literal")])
+def test_a_worker_that_would_misread_an_approved_call_leaves_it_to_another(site, former):
+    run = approve_shipping(site, former, order={"share": 10}, share=20)
+    assert "cannot read the call of ship" in stall_before_end(site, run) and shipments(site, run) == []
+    run.terminate()
+
+
+@pytest.mark.variant
+def test_a_new_worker_makes_the_call_that_an_old_one_has_stalled(site):
+    site.stall(run := approve_shipping(site, "no_parameter", order={"share": 10}, share=20))
+    deploy(site, run.id, "current")
+    result(run)
+    assert shipments(site, run)[0].endswith("share=10 air 20")
+
+
+def test_each_attempt_gets_the_defaults_with_which_the_model_was_called(site):
+    result(run := approve_shipping(site, "other_default", order={"invented": 1}))
+    first, second = shipments(site, run)
+    assert first == second and first.endswith("share=100 air 100")
+
+
+def test_an_output_keeps_its_drawn_and_its_constant_defaults(site):
+    assert "share=100" in same_output(review(site, answer(site), agent="current", deployed="other_default"))
+
+
+@pytest.mark.variant
+@pytest.mark.parametrize("former", ["no_field", "usual"])
+def test_a_rollback_over_the_type_of_an_output_stalls(site, former):
+    run = review(site, answer(site, share=10), agent="current", deployed=former)
+    assert "finish the deploy" in stall_before_end(site, run)
+    run.terminate()
+
+
+@pytest.mark.variant
+def test_a_worker_that_would_drop_a_field_cannot_be_the_first_to_read_it(site, model):
+    run = ask_during_deploy(site, model, script(answer(site, share=10)), "current", "no_field")
+    assert "cannot read the output" in stall_before_end(site, run)
+    run.terminate()
+
+
+@pytest.mark.variant
+def test_dataclasses_in_an_envelope_keep_their_defaults(site):
+    data = {"response": [{}, {}]}
+    text = json.dumps({"result": {"kind": "list", "data": data}} if site.options["framework"] == "pydantic" else data)
+    assert same_output(review(site, text, agent="listing")).count("Ticket") == 2
+
+
+@pytest.mark.variant
+def test_a_tool_in_the_function_keeps_secret_converted_and_expired_arguments(site):
+    only(site, cache=0)
+    name = uuid.uuid4().hex
+    turn = [call("unusual", secret="word", doubled=2, tickets=[{}])]
+    assert "word 4" in same_output(review(site, turn, agent="unusual", in_function=["unusual"]))
+    run = site.start("review", script([call("reserve", offer={"name": name})]), {"agent": "unusual"})
+    entries(site, run, "output")
+    (site.folder / name).touch()
+    run.signal("go")
+    assert name in same_output(run)
+
+
+@pytest.mark.variant
+def test_the_inputs_of_output_functions_handoffs_and_inner_agents_keep_their_defaults(site):
+    if site.options["framework"] == "pydantic":
+        same_output(review(site, [call("file", ticket={})], agent="filing", in_function=["file"]))
+    else:
+        same_output(review(site, [call("transfer_to_desk")], [call("clerk"), call("clerk")], agent="desk", in_function=["keep"]))
 
 
 def test_all_calls_of_a_tool_have_one_activity_type(site):

@@ -4,13 +4,13 @@ import copy
 import dataclasses
 import functools
 import inspect
-import types
 import weakref
 from collections.abc import Awaitable, Callable
 from typing import Any
 
 import agents
 from agents import Agent, FunctionTool, ModelBehaviorError, RunConfig, RunContextWrapper
+from agents.run_internal.turn_preparation import get_output_schema
 from agents.tool import default_tool_error_function, invoke_function_tool, set_function_tool_failure_error_function
 from pydantic_core import to_jsonable_python
 
@@ -18,6 +18,7 @@ from .._errors import Failed
 from .agent_run import AgentRun, name_of, parsed
 from .bodies import as_async
 from .openai_model import RecordedModel
+from .openai_parsers import Parsing, captured, invocation, rebound
 
 # The provider runs these within the model's call.
 _HOSTED_TOOLS = agents.WebSearchTool, agents.FileSearchTool, agents.CodeInterpreterTool, agents.ImageGenerationTool
@@ -27,30 +28,12 @@ def original(agent: Agent[Any]) -> Agent[Any]:
     return agent.model.agent if isinstance(agent.model, RecordedModel) else agent
 
 
-def _captured(function: Any) -> dict[str, Any]:
-    """The framework keeps the function of a tool, and the agent of `as_tool`, only in closures."""
-    if not isinstance(function, types.FunctionType) or not function.__module__.startswith("agents."):
-        return {}
-    return {name: cell.cell_contents for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True)}
-
-
-def _rebound(function: Any, **values: Any) -> Any:
-    cells = list(function.__closure__)
-    for name, value in values.items():
-        cells[function.__code__.co_freevars.index(name)] = types.CellType(value)
-    return types.FunctionType(function.__code__, function.__globals__, function.__name__, function.__defaults__, tuple(cells))
-
-
-def _invocation(tool: Any) -> Any:
-    return getattr(tool.on_invoke_tool, "_invoke_tool_impl", tool.on_invoke_tool)
-
-
 def _set_invocation(tool: Any, invoke: Any) -> None:
-    if _invocation(tool) is tool.on_invoke_tool:
+    if invocation(tool) is tool.on_invoke_tool:
         tool.on_invoke_tool = invoke
     else:
         # The framework checks the arguments for `needs_approval` through these attributes.
-        vars(invoke).update(vars(_invocation(tool)))
+        vars(invoke).update(vars(invocation(tool)))
         tool.on_invoke_tool._invoke_tool_impl = invoke
 
 
@@ -66,6 +49,7 @@ class Copies:
         self.steps, self.root, self.config = steps, original(root), config
         self.agents: dict[int, Agent[Any]] = {}
         self.call_ids: set[str] = set()
+        self.parsing = Parsing(steps)
 
     def agent(self, agent: Agent[Any]) -> Agent[Any]:
         agent = original(agent)
@@ -77,7 +61,9 @@ class Copies:
             self.steps.require_consent(name_of(agent.hooks))
         prefix = "" if agent is self.root else f"{agent.name}/"
         made = self.agents[id(agent)] = copy.copy(agent)
-        made.model = RecordedModel(self.steps, agent, self.config, prefix, self.call_ids)
+        made.model = RecordedModel(self.steps, agent, self.config, prefix, self.call_ids, self.parsing)
+        if (schema := self.steps.run.convert(get_output_schema, agent)) and not schema.is_plain_text():
+            made.output_type = self.parsing.output_schema(schema)
         made.instructions, made.prompt = self.instructions(agent.instructions, prefix), self.instructions(agent.prompt, prefix)
         made.tools = [self.tool(one, prefix) for one in agent.tools]
         made.handoffs = [self.agent(one) if isinstance(one, Agent) else self.handoff(one, prefix) for one in agent.handoffs]
@@ -93,8 +79,6 @@ class Copies:
         async def work(dependencies: Any) -> Any:
             own = copy.copy(context)
             own.context, own.usage = dependencies, copy.deepcopy(context.usage)
-            # Each attempt parses its own arguments, because it may change them.
-            own._function_tool_arguments = None
             rest = [original(one) if isinstance(one, Agent) else one for one in args[1:]]
             try:
                 return await call(own if is_context else dataclasses.replace(first, context=own), *rest)
@@ -134,19 +118,22 @@ class Copies:
         invoke = handoff.on_invoke_handoff
         if not (handoff._agent_ref and isinstance(invoke, functools.partial)):
             self.steps.refuse_feature(f"the custom handoff {handoff.tool_name}", "create it by agents.handoff")
-        made, target, callback = copy.copy(handoff), self.agent(handoff._agent_ref()), _captured(invoke.args[0])["on_handoff"]
+        made, target, callback = copy.copy(handoff), self.agent(handoff._agent_ref()), captured(invoke.args[0])["on_handoff"]
         is_step = callback and not self.steps.is_in_function(name_of(callback))
 
-        async def notify(*args: Any) -> None:
-            await invoke.func(_rebound(invoke.args[0], on_handoff=as_async(callback)), *args)
-
         async def hand_over(context: RunContextWrapper[Any], text: str) -> Agent[Any]:
+            inner = self.parsing.handing_over(made, invoke.args[0], text)
+
+            async def notify(*args: Any) -> None:
+                await invoke.func(rebound(inner, on_handoff=as_async(callback)), *args)
+
             if is_step:
                 await self.step(name_of(callback), notify, (context, text), prefix=prefix, arguments=parsed(text))
             else:
-                await invoke(context, text)
+                await invoke.func(inner, context, text)
             return target
 
+        self.parsing.register(made, handoff)
         made.on_invoke_handoff, made._agent_ref = hand_over, weakref.ref(target)
         return made
 
@@ -155,7 +142,7 @@ class Copies:
             return tool
         if not isinstance(tool, FunctionTool):
             self.steps.refuse_feature(type(tool).__name__, "do its work in a function tool")
-        made = copy.copy(tool)
+        self.parsing.register(made := copy.copy(tool), tool)
         made.tool_input_guardrails = self.guardrails(tool.tool_input_guardrails, f"{prefix}{tool.qualified_name}/")
         made.tool_output_guardrails = self.guardrails(tool.tool_output_guardrails, f"{prefix}{tool.qualified_name}/")
         if tool._use_default_failure_error_function or tool._failure_error_function is default_tool_error_function:
@@ -169,33 +156,34 @@ class Copies:
         return made
 
     def keep_in_function(self, tool: Any, prefix: str) -> None:
-        invoke = _invocation(tool)
-        if _captured(invoke).get("is_sync_function_tool"):
+        invoke = invocation(tool)
+        if captured(invoke).get("is_sync_function_tool"):
             self.steps.run.refuse(f"the tool {tool.name} runs in the function, which has no threads: make it an async def")
 
         async def named(context: Any, text: str) -> Any:
             with self.steps.within_call(prefix + tool.qualified_name, parsed(text)):
-                return await invoke(context, text)
+                return await self.parsing.invoking(invoke)(context, text)
 
         _set_invocation(tool, named)
 
     def delegate(self, tool: Any) -> None:
         """The inner agent's loop runs in the function, too, so that each of its tools has its own step and key."""
-        captured = _captured(_invocation(tool))
+        cells = captured(invocation(tool))
         for name in "session", "conversation_id", "on_stream", "run_config":
-            if captured[name] is not None:
+            if cells[name] is not None:
                 self.steps.refuse_feature(f"as_tool({name}=...)", "leave that argument out")
-        if captured["hooks"]:
-            self.steps.require_consent(name_of(captured["hooks"]))
+        if cells["hooks"]:
+            self.steps.require_consent(name_of(cells["hooks"]))
         tool._agent_instance = self.agent(tool._agent_instance)
-        _set_invocation(tool, _rebound(_invocation(tool), self=tool._agent_instance))
+        _set_invocation(tool, self.parsing.invoking(rebound(invocation(tool), self=tool._agent_instance)))
 
     def record(self, tool: Any, prefix: str) -> None:
         """The tool's timeout and its handler of errors move into the step."""
         inner, run = copy.copy(tool), self.steps.run
-        invoke = _invocation(inner)
-        if (function := _captured(invoke).get("the_func")) and not inspect.iscoroutinefunction(function):
-            _set_invocation(inner, _rebound(invoke, the_func=as_async(function), is_sync_function_tool=False))
+        invoke = invocation(inner)
+        if (function := captured(invoke).get("the_func")) and not inspect.iscoroutinefunction(function):
+            invoke = rebound(invoke, the_func=as_async(function), is_sync_function_tool=False)
+        _set_invocation(inner, self.parsing.invoking(invoke))
 
         async def call(context: Any, text: str) -> Any:
             return await invoke_function_tool(function_tool=inner, context=context, arguments=text)

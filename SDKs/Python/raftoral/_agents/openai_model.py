@@ -19,8 +19,10 @@ from agents.usage import _response_usage_to_usage, deserialize_usage, serialize_
 from openai._models import construct_type
 
 from .._worker.attempt import attempt
+from . import readings
 from .agent_run import KNOWN_TOOLS, AgentRun
 from .bodies import CUT_STREAM, unique_call_id
+from .openai_parsers import Parsing
 
 
 def _demanding_end(model: Any) -> Any:
@@ -82,10 +84,11 @@ def _targets(response: ModelResponse, request: dict[str, Any]) -> dict[str, list
 
 
 class RecordedModel(Model):
-    def __init__(self, steps: AgentRun, agent: Agent[Any], config: RunConfig, prefix: str, call_ids: set[str]) -> None:
+    def __init__(self, steps: AgentRun, agent: Agent[Any], config: RunConfig, prefix: str, call_ids: set[str], parsing: Parsing) -> None:
         self.steps, self.agent, self.config, self.prefix = steps, agent, config, prefix
         # Those of the whole run. A handoff's filter may hide some of them from a request.
         self.call_ids = call_ids
+        self.parsing = parsing
 
     async def get_response(self, *_: Any, **request: Any) -> ModelResponse:
         options = self.steps.options.get("model_options", {})
@@ -96,6 +99,8 @@ class RecordedModel(Model):
         # The framework makes these lists for each turn, and looks up that turn's calls in them.
         for offered in request["tools"], request["handoffs"]:
             offered[:] = [one for one in offered if id(one) not in hidden]
+        kept = {name: [one for one in found if id(one) not in hidden] for name, found in targets.items()}
+        self.parsing.follow(stored, self.parsing.written(response, kept, request["output_schema"]))
         self.call_ids.update(item.call_id for item in response.output if item.type == "function_call")
         return response
 
@@ -111,7 +116,9 @@ class RecordedModel(Model):
             if item.get("type") == "function_call":
                 item["call_id"] = unique_call_id(item.get("call_id"), taken)
         stored = {"output": output, "usage": serialize_usage(response.usage), "id": response.response_id, "end_turn": response.end_turn}
-        return stored | {KNOWN_TOOLS: {name: bool(targets) for name, targets in _targets(response, request).items()}}
+        targets = _targets(response, request)
+        parsers = self.parsing.parsers(self.parsing.written(_loaded(stored), targets, request["output_schema"]))
+        return stored | {KNOWN_TOOLS: {name: bool(found) for name, found in targets.items()}} | readings.record(self.steps, parsers)
 
     def stream_response(self, *_: Any, **__: Any) -> NoReturn:
         self.steps.run.refuse("a function cannot read a model's events: use durable(ctx, agent).run, and read the stream of the run")

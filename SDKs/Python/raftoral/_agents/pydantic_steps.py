@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
 from typing import Any
 
-from pydantic_ai import DeferredToolRequests, DeferredToolResults, ModelRetry, RunContext
+from pydantic_ai import DeferredToolRequests, DeferredToolResults, RunContext
 from pydantic_ai import durable_exec as engine
 from pydantic_ai.messages import (
     ModelMessage,
@@ -25,14 +25,14 @@ from pydantic_ai.usage import RunUsage
 from .._errors import Unstorable
 from .._replay.internals import running_loop
 from .._worker.attempt import attempt
+from . import readings
 from .agent_run import KNOWN_TOOLS, AgentRun, parsed
 from .bodies import CUT_STREAM, as_async, unique_call_id
 from .pydantic_callbacks import raw_output
+from .pydantic_parsers import Parsing
 
 # A tool's result is stored as it is, so that an operator or a mock can supply it. Other outcomes stand under this key.
 _OUTCOME = "raftoral/outcome"
-# Under this key, the result of a model's step has its worker's `_argument_errors`.
-_ARGUMENT_ERRORS = "raftoral/argument-errors"
 
 
 def _is_cut(stream: object, response: ModelResponse) -> bool:
@@ -75,28 +75,10 @@ def _in_worker_thread(tool: Any) -> Any:
     return dataclasses.replace(tool, call_func=dataclasses.replace(schema, function=as_async(schema.function), is_async=True).call)
 
 
-def _calls(response: dict[str, Any]) -> list[dict[str, Any]]:
-    return [part for part in response["parts"] if part["part_kind"] == "tool-call"]
-
-
-def _argument_errors(calls: list[dict[str, Any]], tools: dict[str, Any], context: object) -> dict[str, str | None]:
-    """By the ids of the calls. Invalid arguments begin no step, so workers with different parameters must agree on them."""
-    errors: dict[str, str | None] = {}
-    for call in calls:
-        if (tool := tools.get(call["tool_name"])) and tool.tool_def.kind != "output":
-            arguments, validator = copy.deepcopy(call["args"] or {}), tool.args_validator
-            try:
-                (validator.validate_json if isinstance(arguments, str) else validator.validate_python)(arguments, context=context)
-                errors[call["tool_call_id"]] = None
-            except Exception as error:  # noqa: BLE001
-                errors[call["tool_call_id"]] = str(error)
-    return errors
-
-
 @dataclasses.dataclass
 class _Operation:
     steps: AgentRun
-    former_errors: dict[str, str]
+    parsing: Parsing
     operation: engine.DurableOperation[Any, Any, Any]
 
     async def __call__(self, params: Any, *, config: object = None) -> Any:
@@ -104,7 +86,7 @@ class _Operation:
         if isinstance(params, engine.ToolsetCallToolParams):
             stored = await self.call_tool(params, "" if isinstance(kind, engine.ToolsetCallToolId) else "validate ")
         elif isinstance(kind, engine.ModelRequestId):
-            stored = await self.call_model(params)
+            return await self.call_model(params)
         else:
             name = engine.JournalOperationNamer("").operation_name(kind).lstrip("_")
             options = self.steps.options.get("model_options", {}) if self.operation.config_role == "model" else {}
@@ -121,33 +103,24 @@ class _Operation:
 
     async def call_model(self, params: Any) -> Any:
         # The framework makes a manager for each turn, and looks up that turn's calls in it.
-        manager = params.run_context.tool_manager
-        tools, context = manager.tools, params.run_context.validation_context
+        ctx, load = params.run_context, self.operation.result_codec.load
+        tools = ctx.tool_manager.tools
 
         async def work(_: object) -> Any:
             if isinstance(outcome := await self.outcome(params), Unstorable):
                 return outcome
-            known = {call["tool_name"]: call["tool_name"] in tools for call in _calls(outcome)}
-            return outcome | {KNOWN_TOOLS: known, _ARGUMENT_ERRORS: _argument_errors(_calls(outcome), tools, context)}
+            response = load(outcome)
+            known = {call.tool_name: call.tool_name in tools for call in response.tool_calls}
+            return outcome | {KNOWN_TOOLS: known} | readings.record(self.steps, self.parsing.parsers(tools, response, ctx))
 
         stored = await self.steps.step("model", work, options=self.steps.options.get("model_options", {}))
         # An operator may have supplied any result.
         stored = self.steps.run.convert(dict, stored)
+        response = self.steps.run.convert(load, {name: one for name, one in stored.items() if name not in (KNOWN_TOOLS, readings.READINGS)})
         hidden = self.steps.tools_to_hide(stored, tools.__contains__)
-        manager.tools = {name: tool for name, tool in tools.items() if name not in hidden}
-        if recorded := stored.get(_ARGUMENT_ERRORS):
-            self.follow_errors(recorded, _argument_errors(_calls(stored), manager.tools, context))
-        return {name: value for name, value in stored.items() if name not in (KNOWN_TOOLS, _ARGUMENT_ERRORS)}
-
-    def follow_errors(self, recorded: dict[str, str | None], own: dict[str, str | None]) -> None:
-        for call_id, error in recorded.items():
-            if error is None and own.get(call_id) is not None:
-                self.steps.run.refuse(
-                    f"a tool of the agent {self.steps.name} refuses arguments that were valid when its model wrote them: "
-                    f"finish the deploy, or restore the tool's parameters. {own[call_id]}"
-                )
-            if error is not None and own.get(call_id) is None:
-                self.former_errors[call_id] = error
+        kept = {name: tool for name, tool in tools.items() if name not in hidden}
+        ctx.tool_manager.tools = self.parsing.follow(kept, stored, response, ctx)
+        return response
 
     async def call_tool(self, params: engine.ToolsetCallToolParams, prefix: str) -> Any:
         async def work(deps: Any) -> Any:
@@ -177,10 +150,10 @@ class _Operation:
 @dataclasses.dataclass
 class _Backend(engine.DurableOperationBackend[Any]):
     steps: AgentRun
-    former_errors: dict[str, str]
+    parsing: Parsing
 
     def bind(self, operation: engine.DurableOperation[Any, Any, Any]) -> Any:
-        return _Operation(self.steps, self.former_errors, operation)
+        return _Operation(self.steps, self.parsing, operation)
 
     def config_for_tool(self, operation: object, *, tool: object, tool_name: str) -> Any:
         return False if self.steps.is_in_function(tool_name) else {}
@@ -199,18 +172,17 @@ class Durability(engine.BaseDurabilityCapability[Any]):
         thread_wakeable_loop=False,
     )
 
-    def __init__(self, steps: AgentRun) -> None:
+    def __init__(self, steps: AgentRun, parsing: Parsing) -> None:
         super().__init__(name=steps.name)
         self.steps = steps
-        # By the ids of calls whose arguments were invalid, and are valid since a deploy.
-        self.former_errors: dict[str, str] = {}
+        self.parsing = parsing
 
     @property
     def in_durable_context(self) -> bool:
         return running_loop() is self.steps.run
 
     def get_durable_operation_backend(self) -> _Backend:
-        return _Backend(self.steps, self.former_errors)
+        return _Backend(self.steps, self.parsing)
 
     def get_wrapper_model(self, model: Model) -> Model:
         return _EmittingModel(model, self.steps.options.get("stream", True))
@@ -222,9 +194,22 @@ class Durability(engine.BaseDurabilityCapability[Any]):
         return lambda: datetime.fromtimestamp(self.steps.run.time(), UTC) if self.in_durable_context else datetime.now(UTC)
 
     async def before_tool_validate(self, ctx: RunContext[Any], *, call: ToolCallPart, **rest: Any) -> Any:
-        if call.tool_call_id in self.former_errors:
-            raise ModelRetry(self.former_errors[call.tool_call_id])
-        return await super().before_tool_validate(ctx, call=call, **rest)
+        written = await super().before_tool_validate(ctx, call=call, **rest)
+        self.parsing.prepare(call, written, ctx)
+        return written
+
+    async def before_output_validate(self, ctx: RunContext[Any], *, output_context: Any, output: Any) -> Any:
+        self.parsing.prepare(output_context.tool_call, output, ctx)
+        return output
+
+    async def after_output_validate(self, ctx: RunContext[Any], *, output_context: Any, output: Any) -> Any:
+        return self.parsing.output(output_context.tool_call, lambda: output)
+
+    async def on_output_validate_error(self, ctx: RunContext[Any], *, output_context: Any, output: Any, error: Exception) -> Any:
+        def reraise() -> None:
+            raise error
+
+        return self.parsing.output(output_context.tool_call, reraise)
 
     async def wrap_tool_execute(self, ctx: RunContext[Any], *, call: ToolCallPart, **rest: Any) -> Any:
         with self.steps.within_call(call.tool_name, parsed(call.args)):

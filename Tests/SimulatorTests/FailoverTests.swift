@@ -17,6 +17,14 @@ final class FailoverTests: XCTestCase {
         }
     }
 
+    func testAnOperatorAnswersTheAttemptThatASlowSwitchHasLeftInDoubt() {
+        var options = SimulationOptions(seed: 970_200_708)
+        options.onlyFailover = .random
+        let outcome = simulate(options)
+        XCTAssertNotNil(outcome.statistics.slowlyPromotedAt)
+        XCTAssertNil(outcome.violation)
+    }
+
     func testEveryRuleOfTheModelHasAnInjectedBug() throws {
         let model = URL(fileURLWithPath: #filePath + "/../../Models/fence.pml").standardized.path
         let line = try String(contentsOfFile: model, encoding: .utf8).split(separator: "\n").first {

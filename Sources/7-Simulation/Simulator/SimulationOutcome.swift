@@ -73,8 +73,8 @@ public struct SimulationStatistics: Sendable {
     var thawedSplits = 0
     /// Describes the failover, if the seed has one.
     var failover: String?
-    /// When the first standby was promoted.
-    var promotedAt: Nanoseconds?
+    /// When the first standby was promoted, unless that was quick.
+    var slowlyPromotedAt: Nanoseconds?
     /// Histories of variables that would have taken too long to judge.
     public var undecidedHistories = 0
 }

@@ -178,7 +178,7 @@ final class WorkerClient {
     /// After a switch, its worker first gets time to report.
     private func answerAttemptInDoubt(of run: StartedRun) {
         let statistics = simulation.statistics
-        let isAfterSwitch = statistics.promotedAt.map { simulation.world.now > $0 + .seconds(45) } ?? false
+        let isAfterSwitch = statistics.slowlyPromotedAt.map { simulation.world.now > $0 + .seconds(45) } ?? false
         guard statistics.restores + statistics.recoveries > 0 || isAfterSwitch else { return }
         let request = GetPausedStepsRequest(workflowID: run.workflowID, runUUID: run.runID)
         connection.insist(GetPausedStepsRequest.methodPath, request, GetPausedStepsRequest.Answer.self) {

@@ -15,6 +15,8 @@ final class Failover {
     static let successorRule = "all promoted standbys form the cluster that the seal names"
     static let stateRule = "a promoted standby has the state before the seal"
     static let stopRule = "a cluster that reaches its seal stops"
+    /// No worker gives up its report within this time, so such a switch must leave no attempt in doubt.
+    private static let quickSwitch = Nanoseconds.seconds(4)
     static let leaseRule = "nodes have their leases while the bucket works"
     static let workRule = "the new cluster finishes the work"
     /// The common time of working groups is behind each of them by an idle second, an upload and the skew of their clocks.
@@ -29,6 +31,7 @@ final class Failover {
     private let story: FailoverStory
     private let standbys: Standbys
     private let fence = FenceChecker()
+    private var promotionBeganAt = Nanoseconds.zero
     private var reports: [StandbyReport] = []
     private var waitingRuns: [RunID] = []
     /// The disks of the first node at the beginning, and of the first standby at its promotion.
@@ -166,6 +169,7 @@ final class Failover {
 
     private func promote() {
         if new.members.isEmpty { startStandbys() }
+        promotionBeganAt = old.world.now
         let proof: Promotion.Proof = setup.isPlanned ? .stopEntries(stopGroups()) : .archivedBound
         guard old.checker.violation == nil else { return }
         if case .stopEntries(let indexes) = proof { areLeasesOver = isConfirmed(by: indexes.keys.sorted()) }
@@ -215,7 +219,7 @@ final class Failover {
         if fence.fencedAt == nil, isFenced { fence.fencedAt = old.world.now }
         guard promotedDisk == nil, member.joinedGroup == nil else { return }
         member.log.record("is promoted")
-        old.statistics.promotedAt = old.world.now
+        if old.world.now > promotionBeganAt + Self.quickSwitch { old.statistics.slowlyPromotedAt = old.world.now }
         promotedDisk = member.disk.copy()
     }
 

@@ -20,7 +20,13 @@ extension WorkflowCommands {
             try await client.write(
                 CancelWorkflowRequest(
                     workflowID: target.id, runID: ended?.runID ?? run, reason: reason, namespace: target.namespace))
-            let notice = ended.map { "! \(target.id) had already ended (\($0.status)), so nothing was changed" }
+            let notice = ended.map {
+                let effect =
+                    [.completed, .cancelled].contains($0.status)
+                    ? "nothing was changed"
+                    : "none of its code runs, and nothing is undone. A repair may now need consent"
+                return "! \(target.id) had already ended (\($0.status)), so \(effect)"
+            }
             client.report(["workflowID": target.id], notice ?? "✓ \(target.id) is asked to end")
         }
 

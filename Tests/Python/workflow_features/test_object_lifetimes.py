@@ -194,6 +194,23 @@ def test_the_repair_of_a_clients_call_is_not_advised(bank):
     assert bank.plan(PAY).advice.action == "settle"
 
 
+def test_the_advice_for_a_call_that_has_lost_its_key_says_what_the_call_has_done(bank):
+    declined = {"message": "declined", "application_failure_info": {"non_retryable": True}}
+    bank.send("ada", "add", 1, id="declined")
+    bank.complete(bank.task(), command("fail_workflow_execution", failure=declined))
+    bank.send("ada", "add", 1, id="down")
+    bank.complete(bank.task(), GIVE_UP)
+    bank.send("ada", "add", 1, id="refunded")
+    bank.complete(bank.task(), command("start_child_workflow_execution", **bank.call_request("bob", "add", 1, control="undo Account#1")))
+    bank.work()
+    bank.complete(bank.task(), GIVE_UP)
+    bank.send("ada", "add", 1)
+    declined, down, refunded = (bank.plan(call_id("Account", "ada", name)).advice.text for name in ("declined", "down", "refunded"))
+    assert "failed on purpose" in declined and "A saga has compensated" in refunded and "first-task" not in refunded
+    assert down == "Another call holds the key. Try again when the key is free."
+    assert "A repair may now need consent" in bank.command("workflow", "cancel", call_id("Account", "ada", "down"), "--namespace", bank.namespace)
+
+
 def fail_with_call(bank):
     bank.complete(bank.task(), GIVE_UP)
     bank.caller.history(having="child_workflow_execution_failed")
@@ -230,6 +247,15 @@ def test_a_call_that_compensates_forbids_a_repair(bank):
     bank.decide(GIVE_UP)
     assert "saga has compensated" in bank.plan("caller", allows_repeats=True).obstacle
     assert "a saga has called" in bank.plan("caller", event_id=4, allows_repeats=True).obstacle
+
+
+def test_no_repair_drops_a_call_that_a_saga_has_made_after_the_failure(bank):
+    bank.caller.run(bank.caller.schedule(retry_policy={"maximum_attempts": 1}))
+    bank.caller.call("RespondActivityTaskFailed", task_token=bank.caller.activity_task().task_token, failure={"message": "down"})
+    bank.decide(bank.deposit(header={"fields": {"raftoral-saga": {"data": b"origin"}}}))
+    bank.work()
+    bank.decide(GIVE_UP)
+    assert "a saga has called" in bank.plan("caller", allows_repeats=True).obstacle
 
 
 def test_no_reset_passes_a_compensation_that_is_unfinished(bank):

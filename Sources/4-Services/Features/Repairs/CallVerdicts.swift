@@ -61,7 +61,8 @@ struct CallVerdicts {
             version = ObjectState(state).version
         }
         return version == run.call.readVersion
-            ? nil : "The state has changed since the call read it. Reset the call with --to first-task."
+            ? nil
+            : "The state has changed since the call read it. Make a new call, or preview a reset with --to first-task."
     }
 
     private func isBusy(_ objectID: String, in namespace: Namespace.Number) throws(StorageError) -> Bool {

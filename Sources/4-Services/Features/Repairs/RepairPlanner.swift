@@ -174,7 +174,6 @@ struct RepairPlanner {
             point.drops($0) || $0.child == nil && point.retried.contains($0.eventID)
         }
         let calls = CallVerdicts(family: family)
-        try calls.check(call: run, steps, from: point.eventID, &plan)
         plan.repeatsCalls = try calls.mayRepeatCalls(of: run, from: point.eventID)
         if plan.repeatsCalls { plan.doubt(.actsOnce, CallVerdicts.expiryRisk) }
         let difference = RunDifference(run, steps, point, options, at: family.search.scope.milliseconds, adding: plan)
@@ -183,12 +182,12 @@ struct RepairPlanner {
         let resumesSaga = onlyCompensates && steps.all.filter(point.drops).allSatisfy(\.isCompensation)
         let restartsSaga = plan.brokenConditions.contains(SafetyCondition.keepsSagaCalls.rawValue)
         // A repair past a compensation gets a refusal with more advice.
-        if point.reason == .choice || plan.compensationNotice == nil,
-            try restartsSaga || !resumesSaga && calls.dropsSagaCall(of: run, from: point.eventID)
-        {
+        let judgesCalls = point.reason == .choice || plan.compensationNotice == nil
+        if judgesCalls, try restartsSaga || !resumesSaga && calls.dropsSagaCall(of: run, from: point.eventID) {
             plan.refuse("The run cannot continue from event \(point.eventID), because \(CallerPart.sagaObstacle).")
         }
         plan.close()
+        if judgesCalls { try calls.check(call: run, steps, from: point.eventID, &plan) }
         plan.checkWanted(run, onlyCompensates: onlyCompensates)
         if plan.keptStepCount > 0, run.state.isUnresolved, !onlyCompensates, try family.isOvertaken(run) {
             plan.doubt(.wanted, "A later run of its schedule may have done the work that its results call for.")
@@ -212,11 +211,11 @@ struct RepairPlanner {
         let own = role == .selected ? options : options.forChildren
         var (point, steps) = try examine(run, own, as: role, &repair.plan)
         if !run.isRunning { try addChildren(of: run, steps, &point, own, as: role, to: &repair) }
+        if point.isAccidental(steps, isRoot: role.level == 0) { repair.plan.isAccidental = true }
         let difference = try compare(run, steps, point, own, level: role.level, &repair.plan)
         let cut = point.cut(steps)
         repair.plan.summary = point.summary
         (repair.plan.eventID, repair.plan.faultEventID) = (cut.eventID, point.faultID)
-        if point.isAccidental(steps, isRoot: role.level == 0) { repair.plan.isAccidental = true }
         if point.isOfCode, steps.hasFinalFailure {
             repair.plan.caution(
                 "The workflow '\(run.request.workflowID.shortened(to: 100))' has declared its failure final, but an outage may have caused it."
@@ -364,6 +363,8 @@ struct RepairPlanner {
             {
                 // The call still exists, so the code would only get the same failure again.
                 repair.plan.add(risks: [], against: own.plan.brokenConditions)
+                // The plan lists no steps yet, so it must not advise a dismissal.
+                repair.plan.isAccidental = true
                 throw RepairObstacle("'\(step.key)' cannot be retried. \(own.plan.obstacle)")
             } else if step.eventID == point.failedStep?.eventID, point.retried.count == 1 {
                 repair = before

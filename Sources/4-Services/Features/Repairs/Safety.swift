@@ -96,7 +96,8 @@ extension Advice {
         let doubt = undo ?? plan.doubts
         let parent = run.state.parent.map { "First see what has become of its parent '\($0.execution.workflowID)'. " }
         let settle = "\(parent ?? "")Once you have settled it by hand, take it off the list"
-        if !plan.isAccidental, plan.obstacle.isEmpty || plan.needsRepeats || undo != nil {
+        let lacksKey = run.call.isOne && plan.brokenConditions.contains(SafetyCondition.hasKey.rawValue)
+        if !plan.isAccidental, plan.obstacle.isEmpty || plan.needsRepeats || undo != nil || lacksKey {
             let text = "It has failed on purpose, so it needs no retry.\(undo.map { " \($0)" } ?? "")"
             // A dismissal must not hide a charge that the code has left, or has stopped waiting for.
             let steps =
@@ -120,6 +121,8 @@ extension Advice {
             self.init(.repair, "Fix the cause, then retry from the failed step")
         } else if copy?.isSafe == true {
             self.init(.copy, "\(doubt) All is undone. Fix the cause, then begin anew")
+        } else if lacksKey {
+            self.init(nil, doubt)
         } else if run.isRunning {
             self.init(nil, "A retry is not safe. \(doubt)")
         } else {

@@ -31,15 +31,35 @@ final class SagaCallTests: XCTestCase {
         return !result.beginsRun
     }
 
-    func test_aCallWithinASagaForbidsEarlierPointsOfItsCallerAndTheParent() {
+    /// Returns whether the workflow has got the debit as its child.
+    @discardableResult
+    private func debitInSaga(of id: String, keys: String = "k", origin: String) -> Bool {
         var child = Temporal.StartChildWorkflowExecutionCommandAttributes(
             workflowID: debit, workflowType: .init(name: "Log"))
-        child.header = Temporal.Memo(fields: ["raftoral-saga": Temporal.Payload().encoded()]).encoded()
+        let texts = ["raftoral-keys": keys, "raftoral-saga": origin]
+        child.header = Temporal.Memo(fields: texts.mapValues { Temporal.Payload(data: Array($0.utf8)).encoded() })
+            .encoded()
+        if !bench.has(id) { bench.start(id) }
+        bench.decide(.startChildWorkflowExecutionCommandAttributes(child), in: id)
+        let history = bench.run(id).history
+        return (1...history.count).contains { history[$0]?.eventType == .childWorkflowExecutionStarted }
+    }
+
+    func test_aCallWithinASagaForbidsEarlierPointsOfItsCallerAndTheParent() {
         bench.start()
         bench.decide(.startChild("child"))
-        bench.decide(.startChildWorkflowExecutionCommandAttributes(child), in: "child")
+        debitInSaga(of: "child", origin: "a")
         XCTAssertTrue(isRefused(bench.run("child")))
         XCTAssertTrue(isRefused(bench.run))
+    }
+
+    func test_noOtherRunWithTheSameKeysJoinsTheCallOfASaga() {
+        XCTAssertTrue(debitInSaga(of: "first", origin: "a"))
+        XCTAssertFalse(debitInSaga(of: "restarted", origin: "b"))
+        bench.work(debit)
+        XCTAssertFalse(debitInSaga(of: "restarted later", origin: "c"))
+        XCTAssertTrue(debitInSaga(of: "repaired", origin: "a"))
+        XCTAssertTrue(debitInSaga(of: "stranger", keys: "other", origin: "d"))
     }
 
     func test_anUnfinishedCompensationForbidsEachEarlierPoint() {

@@ -58,6 +58,12 @@ const ORDERS = {
   map: (ctx, lists) => ctx.map(script, lists, { limit: 2 }),
   all: (ctx, orders) => Promise.all(orders.map((order) => obey(ctx, order))),
   try: (ctx, order) => obey(ctx, order).catch((error) => (error instanceof RunFailed ? error.type : Promise.reject(error))),
+  lend: (ctx, key, orders) =>
+    ctx.saga(async (ctx) => {
+      await ctx.child(add.of(key), 1);
+      ctx.undoCall(add.of(key), -1);
+      return await obeyAll(ctx, orders);
+    }),
   read: (ctx, key) => ctx.read(accounts, key),
   outside: (ctx, ...args) => ctx.step("outside", () => outside(...args)),
 };

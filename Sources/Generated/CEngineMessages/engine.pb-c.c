@@ -4048,6 +4048,51 @@ void   raftoral__engine__object_call__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__object_call__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__saga_mark__init
+                     (Raftoral__Engine__SagaMark         *message)
+{
+  static const Raftoral__Engine__SagaMark init_value = RAFTORAL__ENGINE__SAGA_MARK__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__saga_mark__get_packed_size
+                     (const Raftoral__Engine__SagaMark *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__saga_mark__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__saga_mark__pack
+                     (const Raftoral__Engine__SagaMark *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__saga_mark__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__saga_mark__pack_to_buffer
+                     (const Raftoral__Engine__SagaMark *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__saga_mark__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__SagaMark *
+       raftoral__engine__saga_mark__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__SagaMark *)
+     protobuf_c_message_unpack (&raftoral__engine__saga_mark__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__saga_mark__free_unpacked
+                     (Raftoral__Engine__SagaMark *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__saga_mark__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__made_calls__init
                      (Raftoral__Engine__MadeCalls         *message)
 {
@@ -14840,7 +14885,7 @@ const ProtobufCMessageDescriptor raftoral__engine__decide_objects__descriptor =
   (ProtobufCMessageInit) raftoral__engine__decide_objects__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__object_call__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__engine__object_call__field_descriptors[10] =
 {
   {
     "object_id",
@@ -14950,6 +14995,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__object_call__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "saga",
+    23,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ObjectCall, saga),
+    &raftoral__engine__saga_mark__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__object_call__field_indices_by_name[] = {
   5,   /* field[5] = joiners */
@@ -14961,12 +15018,13 @@ static const unsigned raftoral__engine__object_call__field_indices_by_name[] = {
   8,   /* field[8] = released_run_id */
   6,   /* field[6] = retained_milliseconds */
   7,   /* field[7] = review_milliseconds */
+  9,   /* field[9] = saga */
 };
 static const ProtobufCIntRange raftoral__engine__object_call__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 20, 6 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__object_call__descriptor =
 {
@@ -14976,11 +15034,62 @@ const ProtobufCMessageDescriptor raftoral__engine__object_call__descriptor =
   "Raftoral__Engine__ObjectCall",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ObjectCall),
-  9,
+  10,
   raftoral__engine__object_call__field_descriptors,
   raftoral__engine__object_call__field_indices_by_name,
   2,  raftoral__engine__object_call__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__object_call__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__saga_mark__field_descriptors[2] =
+{
+  {
+    "keys",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SagaMark, keys),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "origin",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SagaMark, origin),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__saga_mark__field_indices_by_name[] = {
+  0,   /* field[0] = keys */
+  1,   /* field[1] = origin */
+};
+static const ProtobufCIntRange raftoral__engine__saga_mark__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__saga_mark__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.SagaMark",
+  "SagaMark",
+  "Raftoral__Engine__SagaMark",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__SagaMark),
+  2,
+  raftoral__engine__saga_mark__field_descriptors,
+  raftoral__engine__saga_mark__field_indices_by_name,
+  1,  raftoral__engine__saga_mark__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__saga_mark__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__made_calls__field_descriptors[9] =

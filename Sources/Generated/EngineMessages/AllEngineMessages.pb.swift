@@ -89,6 +89,7 @@ package enum AllEngineMessages {
         ActivityTarget.self,
         DecidedStep.self,
         ObjectCall.self,
+        SagaMark.self,
         MadeCalls.self,
         StoredObject.self,
         Presence.self,

@@ -4808,7 +4808,8 @@ public struct ObjectCall: ComparedByEncoding {
         @usableFromInline var retainedMilliseconds: Int64
         @usableFromInline var reviewMilliseconds: Int64
         @usableFromInline var releasedRunID: String
-        init(objectID: String, phase: CallPhase, placeMilliseconds: Int64, placeSequence: Int64, readVersion: String, joiners: [ParentExecution], retainedMilliseconds: Int64, reviewMilliseconds: Int64, releasedRunID: String) {
+        @usableFromInline var saga: Optional<SagaMark>
+        init(objectID: String, phase: CallPhase, placeMilliseconds: Int64, placeSequence: Int64, readVersion: String, joiners: [ParentExecution], retainedMilliseconds: Int64, reviewMilliseconds: Int64, releasedRunID: String, saga: SagaMark?) {
             self.objectID = objectID
             self.phase = phase
             self.placeMilliseconds = placeMilliseconds
@@ -4818,6 +4819,7 @@ public struct ObjectCall: ComparedByEncoding {
             self.retainedMilliseconds = retainedMilliseconds
             self.reviewMilliseconds = reviewMilliseconds
             self.releasedRunID = releasedRunID
+            self.saga = saga
         }
     }
 
@@ -4864,13 +4866,18 @@ public struct ObjectCall: ComparedByEncoding {
         _read { yield _fields.releasedRunID }
         _modify { _own(); yield &_fields.releasedRunID }
     }
+    /// If a saga has made it.
+    @inlinable public var saga: SagaMark? {
+        _read { yield _fields.saga }
+        _modify { _own(); yield &_fields.saga }
+    }
 
-    public init(objectID: String = "", phase: CallPhase = .delayed, placeMilliseconds: Int64 = 0, placeSequence: Int64 = 0, readVersion: String = "", joiners: [ParentExecution] = [], retainedMilliseconds: Int64 = 0, reviewMilliseconds: Int64 = 0, releasedRunID: String = "") {
-        _fields = Fields(objectID: objectID, phase: phase, placeMilliseconds: placeMilliseconds, placeSequence: placeSequence, readVersion: readVersion, joiners: joiners, retainedMilliseconds: retainedMilliseconds, reviewMilliseconds: reviewMilliseconds, releasedRunID: releasedRunID)
+    public init(objectID: String = "", phase: CallPhase = .delayed, placeMilliseconds: Int64 = 0, placeSequence: Int64 = 0, readVersion: String = "", joiners: [ParentExecution] = [], retainedMilliseconds: Int64 = 0, reviewMilliseconds: Int64 = 0, releasedRunID: String = "", saga: SagaMark? = nil) {
+        _fields = Fields(objectID: objectID, phase: phase, placeMilliseconds: placeMilliseconds, placeSequence: placeSequence, readVersion: readVersion, joiners: joiners, retainedMilliseconds: retainedMilliseconds, reviewMilliseconds: reviewMilliseconds, releasedRunID: releasedRunID, saga: saga)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(objectID: _fields.objectID, phase: _fields.phase, placeMilliseconds: _fields.placeMilliseconds, placeSequence: _fields.placeSequence, readVersion: _fields.readVersion, joiners: _fields.joiners, retainedMilliseconds: _fields.retainedMilliseconds, reviewMilliseconds: _fields.reviewMilliseconds, releasedRunID: _fields.releasedRunID) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(objectID: _fields.objectID, phase: _fields.phase, placeMilliseconds: _fields.placeMilliseconds, placeSequence: _fields.placeSequence, readVersion: _fields.readVersion, joiners: _fields.joiners, retainedMilliseconds: _fields.retainedMilliseconds, reviewMilliseconds: _fields.reviewMilliseconds, releasedRunID: _fields.releasedRunID, saga: _fields.saga) }
 }
 
 extension ObjectCall: ProtobufMessage {
@@ -4896,11 +4903,13 @@ extension ObjectCall: ProtobufMessage {
             joiners: try FieldReader.list(raw.pointee.n_joiners, raw.pointee.joiners) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ObjectCall.joiners") },
             retainedMilliseconds: raw.pointee.retained_milliseconds,
             reviewMilliseconds: raw.pointee.review_milliseconds,
-            releasedRunID: try FieldReader.text(raw.pointee.released_run_id, "raftoral.engine.ObjectCall.released_run_id"))
+            releasedRunID: try FieldReader.text(raw.pointee.released_run_id, "raftoral.engine.ObjectCall.released_run_id"),
+            saga: try FieldReader.message(raw.pointee.saga))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.saga { do { let mark = writer.count; value.write(to: &writer); writer.header(23, since: mark) } }
         if !self.releasedRunID.isEmpty { writer.text(22, self.releasedRunID) }
         if self.reviewMilliseconds != 0 { writer.varint(21, UInt64(truncatingIfNeeded: self.reviewMilliseconds)) }
         if self.retainedMilliseconds != 0 { writer.varint(20, UInt64(truncatingIfNeeded: self.retainedMilliseconds)) }
@@ -4910,6 +4919,44 @@ extension ObjectCall: ProtobufMessage {
         if self.placeMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.placeMilliseconds)) }
         if self.phase.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.phase.rawValue)) }
         if !self.objectID.isEmpty { writer.text(1, self.objectID) }
+    }
+}
+
+/// Hashes of two headers of a call's start.
+public struct SagaMark: ComparedByEncoding {
+    public var keys: Int64
+    /// The caller's original run id, which resets keep.
+    public var origin: Int64
+
+    public init(keys: Int64 = 0, origin: Int64 = 0) {
+        self.keys = keys
+        self.origin = origin
+    }
+}
+
+extension SagaMark: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__SagaMark
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__saga_mark__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.SagaMark" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__saga_mark__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            keys: raw.pointee.keys,
+            origin: raw.pointee.origin)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.origin != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.origin)) }
+        if self.keys != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.keys)) }
     }
 }
 

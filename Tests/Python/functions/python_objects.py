@@ -97,6 +97,11 @@ async def obey(ctx, order):
                 return await obey(ctx, inner)
             except RunFailed as error:
                 return error.type
+        case ["lend", key, orders]:
+            async with ctx.saga() as saga:
+                await ctx.child(add.of(key), 1)
+                saga.undo_call(add.of(key), -1)
+                return [await obey(ctx, one) for one in orders]
         case ["read", key]:
             return vars(await ctx.read(accounts, key))
         case ["outside", *arguments]:

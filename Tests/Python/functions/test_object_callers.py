@@ -146,6 +146,28 @@ def test_a_caller_is_not_reset_to_before_the_calls_of_its_saga(bank):
     assert [bank.cents("payer"), bank.cents("payee")] == [[0], [1]]
 
 
+def test_a_child_that_starts_again_stalls_at_the_call_that_its_former_run_has_undone(bank):
+    script = bank.app.remote("script", queue=bank.queue)
+    parent = bank.start("script", [RECEIVE, ["child", [RECEIVE, ["lend", "lender", [RECEIVE]]]]])
+    parent.signal("go")
+    [started] = bank.await_events(parent, "child_workflow_execution_started")
+    child = bank.client.handle(script, started.workflow_execution.workflow_id)
+    bank.reset(parent, reset_reapply_type="RESET_REAPPLY_TYPE_NONE")
+    child.signal("go")
+    bank.await_events(child, "child_workflow_execution_completed")
+    child.cancel()
+    assert failure(child).type == "Cancelled"
+    bank.client.handle(script, parent.id).signal("go")
+    bank.await_events(parent, "child_workflow_execution_started")
+    child.signal("go")
+    child.signal("go")
+    wait_for("its stall or end", lambda: bank.events(child, "workflow_task_failed") or bank.events(child, "workflow_execution_completed"))
+    assert not bank.events(child, "workflow_execution_completed")
+    assert "may have undone it" in bank.events(child, "workflow_task_failed")[0].failure.message
+    assert bank.cents("lender") == [0]
+    child.terminate()
+
+
 def test_a_call_that_is_reset_reads_the_state_again(bank):
     (holder := bank.hold("again", add(1), id="a")).terminate()
     bank.do("again", add(10))

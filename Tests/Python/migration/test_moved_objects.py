@@ -76,6 +76,22 @@ def test_an_imported_parent_knows_that_its_child_has_made_a_call(old, new):
     assert "acts twice" in getattr(outcome, "message", "")
 
 
+def test_an_import_keeps_the_call_of_a_saga_from_resets_and_from_other_runs(old, new):
+    def debit(origin):
+        header = {"fields": {"raftoral-keys": {"data": b"same"}, "raftoral-saga": {"data": origin}}}
+        return command("start_child_workflow_execution", **old.accounts.call_request("ada", "add", 5, id="debit", header=header))
+
+    old["first"].run(debit(b"first"))
+    old.accounts.work()
+    old["first"].complete(old["first"].task(), command("complete_workflow_execution"))
+    old.run("export", "--move", "--out", "saga.jsonl")
+    new.take("saga.jsonl")
+    outcome = new.accounts.attempt("ResetWorkflowExecution", workflow_execution={"workflow_id": "first"}, workflow_task_finish_event_id=4)
+    assert "a saga has called" in getattr(outcome, "message", "")
+    new["second"].run(debit(b"second"))
+    new["second"].history(having="start_child_workflow_execution_failed")
+
+
 def test_a_halving_keeps_the_keys_that_a_move_holds(processes):
     groups = Groups(processes)
     old = Bank(processes, groups.entry, "bank").create()

@@ -266,6 +266,8 @@ def _child_failed(kind: str, run: Run, event: Any, _: int) -> None:
     failure = pb.Failure(message=f"child {child.workflow_id} failed", cause=cause, child_workflow_execution_failure_info=info)
     error = error_of(RunFailed, child.workflow_id, failure, run.rules)
     if kind == "NotStarted":
+        if event.cause == pb.START_CHILD_WORKFLOW_EXECUTION_FAILED_CAUSE_WORKFLOW_ALREADY_EXISTS:
+            child.note_used_id()
         child.note_refusal(error)
     else:
         child.end(error=error)

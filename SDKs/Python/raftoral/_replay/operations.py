@@ -223,6 +223,9 @@ class Child(Operation):
     def note_start(self, run_id: str) -> None:
         self.is_started = True
 
+    def note_used_id(self) -> None:
+        """This is why the start is about to be refused."""
+
     def note_refusal(self, error: BaseException) -> None:
         self.end(error=error)
 

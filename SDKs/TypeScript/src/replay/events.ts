@@ -75,12 +75,13 @@ function childFailed(
   run: Run,
   event: Init<api.ChildWorkflowExecutionFailureInfo>,
   cause: Init<api.Failure>,
-  isRefused = false,
+  refusal?: api.StartChildWorkflowExecutionFailedCause,
 ): void {
   const child = ended<Child>(run, event.initiatedEventId ?? 0);
   const failure = { message: `child ${child?.workflowId} failed`, cause, childWorkflowExecutionFailureInfo: event };
   const error = child && errorOf(RunFailed, child.workflowId, failure, run.rules);
-  if (isRefused) child?.noteRefusal(error);
+  if (refusal === api.StartChildWorkflowExecutionFailedCause.WORKFLOW_ALREADY_EXISTS) child?.noteUsedId();
+  if (refusal !== undefined) child?.noteRefusal(error);
   else child?.end(undefined, error);
 }
 
@@ -167,7 +168,7 @@ const HANDLERS: Handlers = {
       run,
       event,
       ending("NotStarted", `${words(api.StartChildWorkflowExecutionFailedCause[event.cause])}: ${REUSE_REMEDY}`),
-      true,
+      event.cause,
     ),
 
   requestCancelExternalWorkflowExecutionInitiated(run, { control }, id) {

@@ -166,6 +166,9 @@ export class Child extends Operation {
     this.isStarted = true;
   }
 
+  /** This is why the start is about to be refused. */
+  noteUsedId(): void {}
+
   noteRefusal(error: unknown): void {
     this.end(undefined, error);
   }

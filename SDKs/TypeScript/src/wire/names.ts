@@ -12,5 +12,5 @@ export const STATE_NAME = "raftoral/state";
 export const HELD_HEADER = "raftoral-held";
 /** The header that delays a child call, in milliseconds. */
 export const DELAY_HEADER = "raftoral-delay";
-/** The cluster refuses each reset to before a call with this header. */
+/** The cluster refuses each reset to before a call with this header, and lets no other run with the same keys join it. */
 export const SAGA_HEADER = "raftoral-saga";

@@ -1,6 +1,5 @@
 import RaftoralBase
 import RaftoralEngineMessages
-import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 // How the start of a call differs from that of another workflow.
@@ -33,6 +32,9 @@ extension ObjectKeys {
         }
         guard last.call.isOne else { throw last.alreadyStarted }
         if let caller = start.parent {
+            if last.state.objectCall?.saga?.excludes(SagaMark(header: start.request.header)) == true {
+                throw last.alreadyStarted
+            }
             guard last.call.hasRoomForJoiner else { throw .exhausted("too many workflows await the call") }
             engine.update(last, &change) { $0.call.join(caller, &$1) }
             return .started(last.id.index, runID: last.state.firstRunID, isNew: false)
@@ -98,11 +100,8 @@ extension Temporal.StartWorkflowExecutionRequest {
 
     /// Temporal's command for a child has no start delay, so a header has it, in milliseconds. False: that header is malformed.
     mutating func takeDelayFromHeader() -> Bool {
-        // `Header` is a map in field 1, and a payload has its data in field 2.
-        guard let entry = NumberedFields(header[...]).parts(1).last(where: { $0.text(1) == Self.delayHeader }) else {
-            return true
-        }
-        guard let delay = Int64(NumberedFields(entry.bytes(2)).text(2)), delay >= 0 else { return false }
+        guard let text = HeaderFields(header)[Self.delayHeader] else { return true }
+        guard let delay = Int64(text), delay >= 0 else { return false }
         workflowStartDelay = .init(milliseconds: delay)
         shortenDurations()
         return true

@@ -1,6 +1,5 @@
 import RaftoralBase
 import RaftoralEngineMessages
-import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 extension Execution { package var calling: CallerPart { CallerPart(run: self) } }
@@ -65,18 +64,13 @@ package struct CallerPart: RunPart {
                 made.pendingJoins.remove(at: index)
             }
         }
-        if Self.isCompensation(control: child.control) || Self.isInSaga(header: child.header) {
+        if Self.isCompensation(control: child.control) || SagaMark(header: child.header) != nil {
             noteSagaCall(at: eventID)
         }
     }
 
     /// - Parameter control: of the start of a call. Our SDKs put the id of the operation there.
     package static func isCompensation(control: String) -> Bool { control.hasPrefix("undo ") }
-
-    /// Field 1 of `Header` is a map, whose entries have their key in field 1.
-    private static func isInSaga(header: [UInt8]) -> Bool {
-        NumberedFields(header[...]).parts(1).contains { $0.text(1) == "raftoral-saga" }
-    }
 
     /// Nil for a call, which a reset of its parent joins instead of starting it again.
     private var noticeForParent: ParentExecution? {
@@ -101,9 +95,9 @@ package struct CallerPart: RunPart {
         run.state.madeCalls = made
     }
 
-    private static func hash(of callID: String) -> Int64 {
+    static func hash(of text: String) -> Int64 {
         var hash = StableHash()
-        hash.add(callID)
+        hash.add(text)
         return Int64(hash.mixed >> 1)
     }
 

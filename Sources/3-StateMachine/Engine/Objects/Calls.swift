@@ -35,7 +35,9 @@ package struct CallPart: RunPart {
             hasKey: call.phase == .granted, isHeld: run.isHeld)
     }
 
-    func begin(with objectID: String) { run.state.objectCall = ObjectCall(objectID: objectID) }
+    func begin(with objectID: String, header: [UInt8]) {
+        run.state.objectCall = ObjectCall(objectID: objectID, saga: SagaMark(header: header))
+    }
 
     /// Whether the run may get its first task. A call that is due joins the line of its key.
     func mayBegin(isEarly: Bool, _ change: borrowing Change) -> Bool {
@@ -118,7 +120,7 @@ package struct CallPart: RunPart {
             run.state.objectCall = ObjectCall(
                 objectID: objectID, phase: delay > 0 ? .delayed : .waiting,
                 placeMilliseconds: (past.event.eventTime?.milliseconds ?? 0).saturatingSum(delay),
-                placeSequence: past.event.taskID)
+                placeSequence: past.event.taskID, saga: SagaMark(header: start.header))
         case .workflowExecutionSignaledEventAttributes(let signal) where past.attributes.isGrantOfKey:
             run.state.objectCall?.phase = .granted
             run.state.objectCall?.readVersion = signal.requestID

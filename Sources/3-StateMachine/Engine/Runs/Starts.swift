@@ -176,7 +176,7 @@ package struct RunStarts {
         let run = insert(consume state, after: last, &change)
         run.version.begin(with: versioning)
         if engine.objects.isCall(start.request), let objectID = ObjectID.text(ofCall: start.request.workflowID) {
-            run.call.begin(with: objectID)
+            run.call.begin(with: objectID, header: start.request.header)
         }
         let isEager = mayBeEager && run.version.ofNextTask == .init(options: start.request.eagerWorkerDeploymentOptions)
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in

@@ -69,7 +69,9 @@ struct RunStep {
     /// The end of its parent asks this child to cancel itself.
     var isCancelledByEnd = false
 
-    var title: String { "\(kind.rawValue) \(name.shortened(to: 100))" }
+    var title: String {
+        isCall ? "call '\(key.shortened(to: 200))'" : "\(kind.rawValue) \(name.shortened(to: 100))"
+    }
     var hasEnded: Bool { endID != .max }
     /// A child is judged by its own steps. The step of `ctx.now()` has no effect.
     var mayHaveActed: Bool {
@@ -231,8 +233,7 @@ struct RunSteps {
                 $0.isCall = ObjectID.isCall(step.workflowID, type: step.workflowType.name) && !$0.isSwiftChild
                 $0.isUndoingCall = $0.isCall && CallerPart.isCompensation(control: step.control)
                 guard !$0.isCall else { return }
-                // Field 1 of `Header` is a map, whose entries have their key in field 1.
-                $0.inheritsKeys = NumberedFields(step.header[...]).parts(1).contains { $0.text(1) == "raftoral-keys" }
+                $0.inheritsKeys = HeaderFields(step.header)[HeaderFields.keysName] != nil
                 $0.hasSingleUseID = step.workflowIDReusePolicy == .rejectDuplicate
             }
         case .nexusOperationScheduledEventAttributes(let step):

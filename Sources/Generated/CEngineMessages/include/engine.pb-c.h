@@ -125,6 +125,7 @@ typedef struct Raftoral__Engine__GrantKey Raftoral__Engine__GrantKey;
 typedef struct Raftoral__Engine__DeleteObject Raftoral__Engine__DeleteObject;
 typedef struct Raftoral__Engine__DecideObjects Raftoral__Engine__DecideObjects;
 typedef struct Raftoral__Engine__ObjectCall Raftoral__Engine__ObjectCall;
+typedef struct Raftoral__Engine__SagaMark Raftoral__Engine__SagaMark;
 typedef struct Raftoral__Engine__MadeCalls Raftoral__Engine__MadeCalls;
 typedef struct Raftoral__Engine__StoredObject Raftoral__Engine__StoredObject;
 typedef struct Raftoral__Engine__Heartbeat Raftoral__Engine__Heartbeat;
@@ -2836,10 +2837,31 @@ struct  Raftoral__Engine__ObjectCall
    * the run of its parent that no longer keeps it
    */
   char *released_run_id;
+  /*
+   * if a saga has made it
+   */
+  Raftoral__Engine__SagaMark *saga;
 };
 #define RAFTORAL__ENGINE__OBJECT_CALL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__object_call__descriptor) \
-    , (char *)protobuf_c_empty_string, RAFTORAL__ENGINE__CALL_PHASE__CALL_PHASE_DELAYED, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, RAFTORAL__ENGINE__CALL_PHASE__CALL_PHASE_DELAYED, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, (char *)protobuf_c_empty_string, NULL }
+
+
+/*
+ * Hashes of two headers of a call's start.
+ */
+struct  Raftoral__Engine__SagaMark
+{
+  ProtobufCMessage base;
+  int64_t keys;
+  /*
+   * the caller's original run id, which resets keep
+   */
+  int64_t origin;
+};
+#define RAFTORAL__ENGINE__SAGA_MARK__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__saga_mark__descriptor) \
+    , 0, 0 }
 
 
 /*
@@ -6080,6 +6102,25 @@ Raftoral__Engine__ObjectCall *
 void   raftoral__engine__object_call__free_unpacked
                      (Raftoral__Engine__ObjectCall *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__SagaMark methods */
+void   raftoral__engine__saga_mark__init
+                     (Raftoral__Engine__SagaMark         *message);
+size_t raftoral__engine__saga_mark__get_packed_size
+                     (const Raftoral__Engine__SagaMark   *message);
+size_t raftoral__engine__saga_mark__pack
+                     (const Raftoral__Engine__SagaMark   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__saga_mark__pack_to_buffer
+                     (const Raftoral__Engine__SagaMark   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__SagaMark *
+       raftoral__engine__saga_mark__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__saga_mark__free_unpacked
+                     (Raftoral__Engine__SagaMark *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__MadeCalls methods */
 void   raftoral__engine__made_calls__init
                      (Raftoral__Engine__MadeCalls         *message);
@@ -7149,6 +7190,9 @@ typedef void (*Raftoral__Engine__DecideObjects_Closure)
 typedef void (*Raftoral__Engine__ObjectCall_Closure)
                  (const Raftoral__Engine__ObjectCall *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__SagaMark_Closure)
+                 (const Raftoral__Engine__SagaMark *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__MadeCalls_Closure)
                  (const Raftoral__Engine__MadeCalls *message,
                   void *closure_data);
@@ -7386,6 +7430,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__grant_key__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__delete_object__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__decide_objects__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__object_call__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__saga_mark__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__made_calls__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__stored_object__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__heartbeat__descriptor;

@@ -21,7 +21,7 @@ from ..state import changed
 from .identity import identity
 
 _DELAY_HEADER = "raftoral-delay"
-# The cluster refuses each reset to before such a call.
+# The cluster refuses each reset to before such a call, and lets no other run with the same keys join it.
 _SAGA_HEADER = "raftoral-saga"
 
 
@@ -41,6 +41,7 @@ class ObjectCall(Child):
         attributes = start.start_child_workflow_execution_command_attributes
         self.workflow_id = attributes.workflow_id
         self.keys = values.take(attributes.header.fields[KEYS_HEADER])
+        self.is_in_saga = _SAGA_HEADER in attributes.header.fields
         self.is_awaited = attributes.parent_close_policy != pb.PARENT_CLOSE_POLICY_ABANDON
         # The cancelled tasks that wait for it, from the innermost, with their `cancelling()` after the first request.
         self.levels: dict[Task, int] = {}
@@ -49,6 +50,14 @@ class ObjectCall(Child):
         """With other arguments it may be another call, which would never act. Its keys derive from them, and from a chosen id."""
         if values.take(header.fields[KEYS_HEADER]) != self.keys:
             raise changed(self.event_id, f"the call '{workflow_id}'", "now gives it other arguments or another id")
+
+    def note_used_id(self) -> None:
+        """An error would make this saga compensate steps that the other run relies on, because both have the same keys."""
+        if self.is_in_saga:
+            self.run.refuse(
+                f"another run has made the call '{self.workflow_id}' in its saga, and may have undone it. This child has started "
+                "again with the same keys, as after a reset of its parent: terminate it, and see what its former run has done"
+            )
 
     def note_cancelled_waiter(self, task: Task, level: int, is_by_scope: bool) -> None:
         self.levels[task] = min(level, self.levels.get(task, level))
@@ -101,7 +110,7 @@ def prepare_call(
         span = duration(options["delay"])
         values.put(span["seconds"] * 1_000 + span["nanos"] // 1_000_000, header.fields[_DELAY_HEADER])
     if run.sagas:
-        values.put(None, header.fields[_SAGA_HEADER])
+        values.put(run.first_run_id, header.fields[_SAGA_HEADER])
     operation_id = well_formed(run.next_id(name))
     start = command(
         "start_child_workflow_execution", workflow_id=options.get("id") or callee.workflow_id(run.key(keys_name)), input=whole,

@@ -42,6 +42,7 @@ export class PlannedCall {
   readonly name = `${this.purpose === "undo" ? "undo" : "child"} ${this.fn.name} ${this.fn.key}`;
   readonly input: Payloads;
   keys = "";
+  isInSaga = false;
 
   constructor(
     readonly run: Run,
@@ -73,7 +74,8 @@ export class PlannedCall {
     const header = run.headerFor(keys, isAwaited);
     header.fields[FORMAT_HEADER] = put(true);
     if (delay) header.fields[DELAY_HEADER] = put(Math.min(Math.max(Math.ceil(milliseconds(delay)), 0), Number.MAX_SAFE_INTEGER));
-    if (run.sagas.size) header.fields[SAGA_HEADER] = put(true);
+    this.isInSaga = run.sagas.size > 0;
+    if (this.isInSaga) header.fields[SAGA_HEADER] = put(run.firstRunId);
     this.keys = uuid5(run.originalId, keys);
     const fields = fn.callFields(id ?? this.keys, input);
     this.claim(fields);
@@ -114,6 +116,15 @@ export class Call extends Child {
   noteRecord(workflowId: string, header: Header): void {
     if (take(header.fields[KEYS_HEADER]) === this.plan.keys) return;
     throw differs(this.run, this.eventId, `records the call '${workflowId}', but it now has other arguments or another id`);
+  }
+
+  /** An error would make this saga compensate steps that the other run relies on, because both have the same keys. */
+  noteUsedId(): void {
+    if (!this.plan.isInSaga) return;
+    this.run.refuse(
+      `another run has made the call '${this.workflowId}' in its saga, and may have undone it. This child has started again ` +
+        "with the same keys, as after a reset of its parent: terminate it, and see what its former run has done",
+    );
   }
 
   cancel(cancellation?: Cancellation): void {

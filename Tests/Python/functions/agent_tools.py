@@ -19,6 +19,7 @@ GATE_SECONDS = 300
 class Basket:
     ctx: raftoral.Context
     items: list[str] = dataclasses.field(default_factory=list)
+    approve: object = None
 
 
 @dataclasses.dataclass(frozen=True)

@@ -70,6 +70,7 @@ approved = function_tool(refund, needs_approval=is_large)
 inner = Agent("inner", model="scripted", tools=[*map(function_tool, TOOLS), approved])
 tools = [*map(function_tool, TOOLS), add, handled, nest, swallow, inner.as_tool("delegate", ""), approved]
 usual = Agent("usual", model="scripted", instructions="Be brief.", tools=tools)
+inner.tools.append(inner.clone(tools=[approved]).as_tool("delegate", ""))
 triage = Agent("triage", model="scripted")
 billing = usual.clone(name="billing", handoffs=[triage])
 triage.handoffs.append(agents.handoff(billing, on_handoff=note, input_type=Receipt))

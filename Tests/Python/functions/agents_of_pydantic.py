@@ -25,7 +25,7 @@ def handled() -> str:
 
 
 async def delegate(run: RunContext[Basket], input: str) -> str:
-    return (await durable(run.deps.ctx, inner).run(input, usage=run.usage)).output
+    return (await durable(run.deps.ctx, AGENTS["usual"], approve=run.deps.approve).run(input, deps=run.deps, usage=run.usage)).output
 
 
 async def nest(run: RunContext[Basket], input: str) -> str:
@@ -97,6 +97,6 @@ async def check(receipt):
 
 async def turn(ctx, agent, prompt, former, options, arguments):
     """Returns the result, its output, its messages, and its count of tokens."""
-    history = former and former.all_messages()
-    result = await durable(ctx, agent, **options).run(prompt, deps=Basket(ctx), message_history=history, **arguments)
+    history, deps = former and former.all_messages(), Basket(ctx, approve=options.get("approve"))
+    result = await durable(ctx, agent, **options).run(prompt, deps=deps, message_history=history, **arguments)
     return result, result.output, result.all_messages_json().decode(), result.usage.total_tokens

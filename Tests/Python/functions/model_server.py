@@ -41,7 +41,7 @@ def _chat(text, calls):
 
 
 def _responses(text, calls):
-    output = [{"type": "function_call", **one, "id": f"fc_{uuid.uuid4().hex}", "call_id": one["id"]} for one in calls]
+    output = [{"type": "function_call", **one, "id": f"fc_{index}_{one['id']}", "call_id": one["id"]} for index, one in enumerate(calls)]
     content = [{"type": "output_text", "text": text, "annotations": []}]
     message = {"type": "message", "id": f"msg_{uuid.uuid4().hex}", "role": "assistant", "status": "completed", "content": content}
     usage = {"input_tokens": 7, "output_tokens": 3, "total_tokens": 10}

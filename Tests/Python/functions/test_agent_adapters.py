@@ -1,6 +1,7 @@
 """The real frameworks and OpenAI's client, against a scripted model. Each workflow task replays its run."""
 
 import json
+import threading
 import uuid
 
 import pytest
@@ -271,6 +272,28 @@ def test_all_workers_judge_arguments_as_the_one_that_has_called_the_model(site, 
 
 def variants(*values):
     return [pytest.param(one, marks=pytest.mark.variant) for one in values]
+
+
+@pytest.mark.parametrize("depth", [1, *variants(2)])
+@pytest.mark.parametrize("approved", [[5, 6], *variants([5], [6])], ids=str)
+def test_parallel_inner_agents_with_equal_ids_act_on_their_own_approvals(site, model, approved, depth):
+    prompts, both = [script([call("refund", "call_0", cents=cents)]) for cents in (5, 6)], threading.Barrier(2, timeout=60)
+    model.faults |= {one: [both.wait] for one in prompts}
+    for _ in range(depth - 1):
+        prompts = [script([call("delegate", "call_1", input=one)]) for one in prompts]
+    run = ask(site, [call("delegate", input=one) for one in prompts])
+    for cents in 5, 6:
+        run.signal(approval_id(site, run, cents), cents in approved)
+    result(run)
+    assert sorted(one for one in site.effects(run) if "asked" not in one) == [f"refunded {cents}" for cents in approved]
+
+
+@pytest.mark.variant
+@pytest.mark.parametrize("agent", ["usual", "other_api"])
+def test_the_provider_gets_its_ids_back_unless_they_repeat(site, model, agent):
+    prompt = script([call("pay", "output", cents=5)], [call("pay", "output", cents=6)])
+    assert result(site.start("ask", prompt, {"agent": agent})) == "paid 5 | paid 6"
+    assert model.last(prompt).count('id": "output"') == model.last(prompt).count('id": "output--') == 2
 
 
 def answer(site, **fields):

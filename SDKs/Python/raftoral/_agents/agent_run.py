@@ -66,6 +66,7 @@ class AgentRun:
         number = self.id.rpartition("#")[2]
         self.name = name if number == "1" else f"{name}#{number}"
         self.counts: collections.Counter[str] = collections.Counter()
+        self.call_count = 0
         self.caller = current_task(self.run)
         self.cancel_count = self.caller.cancelling()
         self.tasks: dict[asyncio.Task[Any], None] = {}

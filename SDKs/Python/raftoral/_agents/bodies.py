@@ -2,7 +2,6 @@
 
 import functools
 import inspect
-import uuid
 from collections.abc import Callable
 from typing import Any
 
@@ -45,10 +44,3 @@ def as_async(function: Callable[..., Any]) -> Callable[..., Any]:
         return await result if inspect.isawaitable(result) else result
 
     return in_thread
-
-
-def unique_call_id(given: str | None, taken: set[str]) -> str:
-    """Some models repeat or omit ids. The frameworks match results and approvals by them."""
-    chosen = given if given and given not in taken else f"call_{uuid.uuid4().hex[:24]}"
-    taken.add(chosen)
-    return chosen

@@ -48,7 +48,6 @@ class Copies:
     def __init__(self, steps: AgentRun, root: Agent[Any], config: RunConfig) -> None:
         self.steps, self.root, self.config = steps, original(root), config
         self.agents: dict[int, Agent[Any]] = {}
-        self.call_ids: set[str] = set()
         self.parsing = Parsing(steps)
 
     def agent(self, agent: Agent[Any]) -> Agent[Any]:
@@ -61,7 +60,7 @@ class Copies:
             self.steps.require_consent(name_of(agent.hooks))
         prefix = "" if agent is self.root else f"{agent.name}/"
         made = self.agents[id(agent)] = copy.copy(agent)
-        made.model = RecordedModel(self.steps, agent, self.config, prefix, self.call_ids, self.parsing)
+        made.model = RecordedModel(self.steps, agent, self.config, prefix, self.parsing)
         if (schema := self.steps.run.convert(get_output_schema, agent)) and not schema.is_plain_text():
             made.output_type = self.parsing.output_schema(schema)
         made.instructions, made.prompt = self.instructions(agent.instructions, prefix), self.instructions(agent.prompt, prefix)

@@ -21,7 +21,8 @@ from openai._models import construct_type
 from .._worker.attempt import attempt
 from . import readings
 from .agent_run import KNOWN_TOOLS, AgentRun
-from .bodies import CUT_STREAM, unique_call_id
+from .bodies import CUT_STREAM
+from .call_ids import ProviderIds, own_id
 from .openai_parsers import Parsing
 
 
@@ -64,6 +65,11 @@ async def _streamed(model: Any, request: dict[str, Any]) -> ModelResponse:
     return ModelResponse(response.output or items, usage, response_id, end_turn=control.end_turn if control else None)
 
 
+def _with_provider_ids(items: list[Any]) -> list[Any]:
+    ids = ProviderIds()
+    return [one | {"call_id": ids.of(one["call_id"])} if isinstance(one, dict) and one.get("call_id") else one for one in items]
+
+
 def _loaded(stored: dict[str, Any]) -> ModelResponse:
     response = ModelResponse([], deserialize_usage(stored["usage"]), stored["id"], end_turn=stored["end_turn"])
     # The client validates no response, so a provider's items may not fit their types.
@@ -84,24 +90,24 @@ def _targets(response: ModelResponse, request: dict[str, Any]) -> dict[str, list
 
 
 class RecordedModel(Model):
-    def __init__(self, steps: AgentRun, agent: Agent[Any], config: RunConfig, prefix: str, call_ids: set[str], parsing: Parsing) -> None:
+    def __init__(self, steps: AgentRun, agent: Agent[Any], config: RunConfig, prefix: str, parsing: Parsing) -> None:
         self.steps, self.agent, self.config, self.prefix = steps, agent, config, prefix
-        # Those of the whole run. A handoff's filter may hide some of them from a request.
-        self.call_ids = call_ids
         self.parsing = parsing
 
     async def get_response(self, *_: Any, **request: Any) -> ModelResponse:
         options = self.steps.options.get("model_options", {})
         stored = await self.steps.step("model", lambda _: self.ask(request), prefix=self.prefix, options=options)
         response = self.steps.run.convert(_loaded, stored)
+        for call in response.output:
+            if call.type == "function_call":
+                call.call_id = own_id(self.steps, call.call_id)
         targets = _targets(response, request)
         hidden = {id(one) for name in self.steps.tools_to_hide(stored, lambda name: bool(targets[name])) for one in targets[name]}
         # The framework makes these lists for each turn, and looks up that turn's calls in them.
         for offered in request["tools"], request["handoffs"]:
             offered[:] = [one for one in offered if id(one) not in hidden]
         kept = {name: [one for one in found if id(one) not in hidden] for name, found in targets.items()}
-        self.parsing.follow(stored, self.parsing.written(response, kept, request["output_schema"]))
-        self.call_ids.update(item.call_id for item in response.output if item.type == "function_call")
+        self.parsing.follow(stored, response, self.parsing.written(response, kept, request["output_schema"]))
         return response
 
     async def ask(self, request: dict[str, Any]) -> dict[str, Any]:
@@ -109,12 +115,9 @@ class RecordedModel(Model):
         model, has_tools = get_model(self.agent, self.config), bool(request["tools"] or request["handoffs"])
         settings = get_model_settings(self.agent, self.config, model, prompt=request["prompt"], has_tools=has_tools)
         request = request | {"model_settings": dataclasses.replace(settings, tool_choice=request["model_settings"].tool_choice)}
+        request["input"] = _with_provider_ids(request["input"])
         response = await (_streamed(model, request) if self.steps.options.get("stream", True) else model.get_response(**request))
         output = [item.model_dump(mode="json", by_alias=True, exclude_unset=True, warnings=False) for item in response.output]
-        taken = self.call_ids | {item.get("call_id", "") for item in request["input"] if isinstance(item, dict)}
-        for item in output:
-            if item.get("type") == "function_call":
-                item["call_id"] = unique_call_id(item.get("call_id"), taken)
         stored = {"output": output, "usage": serialize_usage(response.usage), "id": response.response_id, "end_turn": response.end_turn}
         targets = _targets(response, request)
         parsers = self.parsing.parsers(self.parsing.written(_loaded(stored), targets, request["output_schema"]))

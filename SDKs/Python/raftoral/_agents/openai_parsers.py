@@ -42,6 +42,10 @@ def invocation(tool: Any) -> Any:
     return getattr(tool.on_invoke_tool, "_invoke_tool_impl", tool.on_invoke_tool)
 
 
+def _calls(response: ModelResponse) -> dict[str, Any]:
+    return readings.by_key(one for one in response.output if one.type == "function_call")
+
+
 def _of_tool(tool: FunctionTool, written: str) -> Parser:
     cells = captured(invocation(tool))
     schema, adapter = cells.get("schema"), cells.get("params_adapter")
@@ -113,20 +117,21 @@ class Parsing:
 
     def written(self, response: ModelResponse, targets: dict[str, list[Any]], output_schema: object) -> dict[str, tuple[object, str]]:
         """By the keys of readings: what parses, and the text."""
-        calls = [one for one in response.output if one.type == "function_call"]
+        calls = _calls(response)
         if not calls and (messages := [one for one in response.output if one.type == "message"]):
             return {OUTPUT: (output_schema, text)} if (text := ItemHelpers.extract_text(messages[-1])) else {}
-        found = {call.call_id: (targets.get(get_tool_call_qualified_name(call) or ""), call.arguments) for call in calls}
+        found = {key: (targets.get(get_tool_call_qualified_name(call) or ""), call.arguments) for key, call in calls.items()}
         return {key: (made[0], text) for key, (made, text) in found.items() if made}
 
     def parsers(self, written: dict[str, tuple[object, str]]) -> dict[str, Parser]:
         return {key: parser for key, one in written.items() if (parser := self.parser(*one))}
 
-    def follow(self, stored: dict[str, Any], written: dict[str, tuple[object, str]]) -> None:
+    def follow(self, stored: dict[str, Any], response: ModelResponse, written: dict[str, tuple[object, str]]) -> None:
+        calls = _calls(response)
         for key, values in readings.follow(self.steps, stored, self.parsers(written)).items():
             made, text = written[key]
             if isinstance(made, FunctionTool):
-                self.by_call_id[key] = values
+                self.by_call_id[calls[key].call_id] = values
             else:
                 self.by_text[id(made), text].append(values)
 

@@ -113,7 +113,8 @@ class Parsing:
         return _of_arguments(name, tools[name], written, ctx) if name is not None and name in tools else None
 
     def parsers(self, tools: dict[str, Any], response: ModelResponse, ctx: RunContext[Any]) -> dict[str, Parser]:
-        found = {call.tool_call_id: self.parser(tools, call.tool_name, call.args or {}, ctx) for call in response.tool_calls}
+        calls = readings.by_key(response.tool_calls)
+        found = {key: self.parser(tools, call.tool_name, call.args or {}, ctx) for key, call in calls.items()}
         if not found and response.text:
             found[OUTPUT] = self.parser(tools, None, response.text, ctx)
         return {key: parser for key, parser in found.items() if parser}
@@ -121,7 +122,8 @@ class Parsing:
     def follow(self, tools: dict[str, Any], stored: dict[str, Any], response: ModelResponse, ctx: RunContext[Any]) -> dict[str, Any]:
         """Returns the tools for the framework."""
         self.tools, parsers = tools, self.parsers(tools, response, ctx)
-        self.settled = {key: (parsers[key].written, values) for key, values in readings.follow(self.steps, stored, parsers).items()}
+        ids = {OUTPUT: OUTPUT} | readings.by_key(call.tool_call_id for call in response.tool_calls)
+        self.settled = {ids[key]: (parsers[key].written, values) for key, values in readings.follow(self.steps, stored, parsers).items()}
         called = {call.tool_name for call in response.tool_calls if call.tool_name in tools and not self.processor(tools, call.tool_name)}
         return tools | {name: dataclasses.replace(tools[name], args_validator=_Validator(tools[name].args_validator)) for name in called}
 

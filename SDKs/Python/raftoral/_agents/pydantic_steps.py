@@ -27,7 +27,8 @@ from .._replay.internals import running_loop
 from .._worker.attempt import attempt
 from . import readings
 from .agent_run import KNOWN_TOOLS, AgentRun, parsed
-from .bodies import CUT_STREAM, as_async, unique_call_id
+from .bodies import CUT_STREAM, as_async
+from .call_ids import ProviderIds, own_id
 from .pydantic_callbacks import raw_output
 from .pydantic_parsers import Parsing
 
@@ -42,6 +43,17 @@ def _is_cut(stream: object, response: ModelResponse) -> bool:
     return not getattr(stream, "_has_finish_reason", True)
 
 
+def _with_provider_ids(messages: list[ModelMessage]) -> list[ModelMessage]:
+    ids, copies = ProviderIds(), [copy.copy(one) for one in messages]
+    for message in copies:
+        parts: list[Any] = [copy.copy(one) for one in message.parts]
+        for part in parts:
+            if getattr(part, "tool_call_id", None):
+                part.tool_call_id = ids.of(part.tool_call_id)
+        message.parts = parts
+    return copies
+
+
 class _EmittingModel(WrapperModel):
     def __init__(self, wrapped: Model, is_streamed: bool) -> None:
         super().__init__(wrapped)
@@ -50,6 +62,7 @@ class _EmittingModel(WrapperModel):
     async def request(
         self, messages: list[ModelMessage], model_settings: ModelSettings | None, model_request_parameters: ModelRequestParameters
     ) -> ModelResponse:
+        messages = _with_provider_ids(messages)
         if self.is_streamed:
             async with self.wrapped.request_stream(messages, model_settings, model_request_parameters) as stream:
                 async for event in stream:
@@ -62,9 +75,8 @@ class _EmittingModel(WrapperModel):
                 raise ConnectionError(CUT_STREAM)
         else:
             response = await self.wrapped.request(messages, model_settings, model_request_parameters)
-        taken = {call.tool_call_id for one in messages if isinstance(one, ModelResponse) for call in one.tool_calls}
         for call in response.tool_calls:
-            call.tool_call_id = unique_call_id(call.tool_call_id, taken)
+            call.tool_call_id = call.tool_call_id or ""
         return response
 
 
@@ -117,6 +129,8 @@ class _Operation:
         # An operator may have supplied any result.
         stored = self.steps.run.convert(dict, stored)
         response = self.steps.run.convert(load, {name: one for name, one in stored.items() if name not in (KNOWN_TOOLS, readings.READINGS)})
+        for call in response.tool_calls:
+            call.tool_call_id = own_id(self.steps, call.tool_call_id)
         hidden = self.steps.tools_to_hide(stored, tools.__contains__)
         kept = {name: tool for name, tool in tools.items() if name not in hidden}
         ctx.tool_manager.tools = self.parsing.follow(kept, stored, response, ctx)

@@ -6,7 +6,7 @@ function takes the values from there. A worker that would get others stalls in i
 
 import functools
 import hashlib
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from pydantic_core import to_jsonable_python
@@ -52,6 +52,11 @@ class _FormerRead:
 
     def pin(self, key: str, payload: pb.Payload, /) -> None:
         pass
+
+
+def by_key(calls: Iterable[Any]) -> dict[str, Any]:
+    """The reading of a call stands under the call's index in its response."""
+    return {str(index): call for index, call in enumerate(calls)}
 
 
 def _form(value: Any, has_private: bool) -> Any:

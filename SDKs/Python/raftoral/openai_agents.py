@@ -12,8 +12,9 @@ from typing import Any, Unpack
 from agents import Agent, AgentsException, RunConfig, Runner, RunResult, TResponseInputItem, UserError
 from agents.run_internal.agent_tool_configuration import _current_run
 
-from ._agents.agent_run import AgentRun, make_failure, name_of, parsed
+from ._agents.agent_run import AgentRun, make_failure, name_of
 from ._agents.openai_copies import Copies, original
+from ._agents.openai_parsers import Parsing
 from ._agents.options import AgentOptions, ToolCall
 from ._errors import business_failure
 from ._replay.context import Context
@@ -21,7 +22,7 @@ from ._replay.context import Context
 __all__ = ["ToolCall", "durable"]
 
 
-def _prepared(steps: AgentRun, agent: Agent[Any], arguments: dict[str, Any]) -> Agent[Any]:
+def _prepared(steps: AgentRun, parsing: Parsing, agent: Agent[Any], arguments: dict[str, Any]) -> Agent[Any]:
     config = arguments.get("run_config") or {}
     config = RunConfig(**config) if isinstance(config, dict) else config
     for name in "session", "conversation_id":
@@ -32,7 +33,7 @@ def _prepared(steps: AgentRun, agent: Agent[Any], arguments: dict[str, Any]) -> 
             steps.refuse_feature(f"RunConfig.{name}", "leave it out")
     for hooks in filter(None, [arguments.get("hooks"), *(arguments.get("error_handlers") or {}).values()]):
         steps.require_consent(name_of(hooks))
-    copies = Copies(steps, agent, config)
+    copies = Copies(steps, agent, config, parsing)
     # Each replay would export its trace again.
     arguments["run_config"] = dataclasses.replace(
         config, model=None, tracing_disabled=True,
@@ -54,14 +55,15 @@ class _DurableAgent:
         steps.variables, steps.is_nested = contextvars.copy_context(), lambda: _current_run.get() is not around
         if not isinstance(input, str | list):
             steps.refuse_feature(f"a {type(input).__name__} as its input", "pass text or items, and use the option approve")
-        agent = _prepared(steps, self._agent, arguments)
+        parsing = Parsing(steps)
+        agent = _prepared(steps, parsing, self._agent, arguments)
 
         async def loop() -> RunResult:
             result = await Runner.run(agent, input, **arguments)
             kept = {name: value for name, value in arguments.items() if name in ("run_config", "hooks", "error_handlers", "max_turns")}
             while calls := result.interruptions:
                 state = result.to_state()
-                decisions = await steps.approvals([(call.qualified_name or "", parsed(call.arguments)) for call in calls])
+                decisions = await steps.approvals([(call.qualified_name or "", parsing.arguments(call.call_id or "")) for call in calls])
                 for call, is_approved in zip(calls, decisions, strict=True):
                     state.approve(call) if is_approved else state.reject(call)
                 result = await Runner.run(agent, state, **kept)

@@ -134,4 +134,12 @@ async def unusual(secret: SecretStr, doubled: Annotated[int, AfterValidator(lamb
     return f"{secret.get_secret_value()} {doubled} {tickets[0].id}"
 
 
+class Memo(BaseModel):
+    why: str = Field("", exclude=True)
+
+
+async def wire(cents: int, secret: SecretStr, memo: Memo, rate: float, data: bytes) -> str:
+    return "wired"
+
+
 TOOLS = [pay, hold, flaky, decline, unstorable, bill]

@@ -9,7 +9,7 @@ from agents import Agent, GuardrailFunctionOutput, RunContextWrapper, ToolGuardr
 from openai import AsyncOpenAI
 from raftoral.openai_agents import durable
 
-from functions.agent_tools import RELEASES, TOOLS, Basket, Receipt, Ticket, pay, record, refund, reserve, unusual
+from functions.agent_tools import RELEASES, TOOLS, Basket, Receipt, Ticket, pay, record, refund, reserve, unusual, wire
 
 LIMIT, LimitError = {"max_turns": 1}, agents.MaxTurnsExceeded
 LENIENT = {"run_config": agents.RunConfig(tool_not_found_behavior="return_error_to_model")}
@@ -61,6 +61,10 @@ async def is_large(run, arguments, call_id):
     return arguments["cents"] > 0
 
 
+def refund_with_note(cents: int, note: str = "none") -> str:
+    return record(f"refunded {cents} {note}")
+
+
 class Hooks(agents.AgentHooks):
     async def on_start(self, run, agent):
         await run.context.ctx.step(record, "audited")
@@ -79,6 +83,7 @@ AGENTS = {
     "other_api": usual.clone(model=agents.OpenAIChatCompletionsModel("scripted", AsyncOpenAI())),
     "changed": usual.clone(instructions="Be kind.", tools=[function_tool(pay, name_override="submit"), *reversed(tools)]),
     "without_pay": usual.clone(tools=tools[1:]),
+    "with_note": usual.clone(tools=[function_tool(refund_with_note, name_override="refund", needs_approval=is_large)]),
     "dynamic": usual.clone(instructions=greet),
     "structured": usual.clone(output_type=Receipt),
     "hooked": usual.clone(hooks=Hooks()),
@@ -93,7 +98,8 @@ AGENTS = {
 for name, (order_type, ship) in RELEASES.items():
     shipping = [function_tool(ship, name_override="ship", needs_approval=True)]
     AGENTS[name] = Agent("shipping", model="scripted", tools=shipping, output_type=order_type)
-AGENTS["unusual"] = Agent("unusual", model="scripted", tools=[function_tool(unusual), function_tool(reserve)])
+wiring = function_tool(wire, needs_approval=True)
+AGENTS["unusual"] = Agent("unusual", model="scripted", tools=[function_tool(unusual), function_tool(reserve), wiring])
 AGENTS["listing"] = Agent("listing", model="scripted", output_type=list[Ticket])
 
 

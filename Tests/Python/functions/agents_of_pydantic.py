@@ -8,7 +8,7 @@ from pydantic_ai.capabilities import Hooks
 from pydantic_ai.toolsets import FunctionToolset
 from raftoral.pydantic_ai import durable
 
-from functions.agent_tools import RELEASES, TOOLS, Basket, Receipt, Ticket, pay, record, refund, reserve, unusual
+from functions.agent_tools import RELEASES, TOOLS, Basket, Receipt, Ticket, pay, record, refund, reserve, unusual, wire
 
 MODEL = "openai-chat:scripted"
 LIMIT, LimitError = {"usage_limits": UsageLimits(request_limit=1)}, UsageLimitExceeded
@@ -71,7 +71,7 @@ AGENTS = {
 }
 for name, (order_type, ship) in RELEASES.items():
     AGENTS[name] = Agent(model, tools=[Tool(ship, name="ship", requires_approval=True)], output_type=order_type)
-AGENTS["unusual"] = Agent(model, tools=[unusual, reserve])
+AGENTS["unusual"] = Agent(model, tools=[unusual, reserve, Tool(wire, requires_approval=True)])
 AGENTS["listing"] = Agent(model, output_type=PromptedOutput([list[Ticket], Receipt]))
 
 

@@ -20,7 +20,8 @@ app = raftoral.App(given["queue"], strict=given["strict"], lease=given["lease"])
 
 async def turn(ctx, prompt, former=None, agent="usual", limited=False, asks=True, **options):
     async def approve(call):
-        await ctx.options(name=f"ask-{call.id}").step(record, f"asked {call.name} {call.arguments['cents']} {call.id}")
+        shown = f"{call.name} {call.arguments.get('cents')} {json.dumps(call.arguments)}"
+        await ctx.options(name=f"ask-{call.id}").step(record, f"asked {shown} {call.id}")
         return await ctx.receive(call.id)
 
     # Without the cache, a file that names another agent acts like a deploy, and saves a start of the framework.

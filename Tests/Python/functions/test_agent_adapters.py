@@ -326,10 +326,18 @@ def approve_shipping(site, deployed, **arguments):
     return run
 
 
-def stall_before_end(site, run):
+def has_stalled(site, run):
     wait_for("a stall or an end", lambda: site.events(run, "workflow_task_failed") or site.events(run, "workflow_execution_completed"))
-    assert site.events(run, "workflow_task_failed")
+    return bool(site.events(run, "workflow_task_failed"))
+
+
+def stall_before_end(site, run):
+    assert has_stalled(site, run)
     return site.stall(run).message
+
+
+def assert_no_stall(site, run):
+    assert not has_stalled(site, run), site.stall(run).message
 
 
 def shipments(site, run):
@@ -349,6 +357,38 @@ def test_a_new_worker_makes_the_call_that_an_old_one_has_stalled(site):
     deploy(site, run.id, "current")
     result(run)
     assert shipments(site, run)[0].endswith("share=10 air 20")
+
+
+def shown_arguments(site, run):
+    return json.loads(entries(site, run, "asked")[0]["what"].split(" ", 3)[3].rpartition(" ")[0])
+
+
+def test_the_approver_sees_the_values_that_the_tool_gets(site):
+    result(run := approve_shipping(site, "other_default", order={"invented": 1, "share": "7"}))
+    shown = shown_arguments(site, run)
+    assert shown["order"]["id"] in shipments(site, run)[0]
+    assert shown == {"cents": 5, "order": {"id": shown["order"]["id"], "share": 7}, "way": "air", "share": 100}
+
+
+@pytest.mark.variant
+def test_the_approver_sees_values_that_cannot_be_stored_but_no_secret(site):
+    run = ask(site, [call("wire", cents="5", secret="word", memo={"why": "rent"}, rate="inf", data="é")], agent="unusual")
+    assert shown_arguments(site, run) == {"cents": 5, "secret": "**********", "memo": {"why": "rent"}, "rate": float("inf"), "data": "é"}
+    run.terminate()
+
+
+@pytest.mark.parametrize("written", ['{"cents": "x"}', *variants("[1]", '{"cents": ', "")])
+def test_an_invalid_call_is_not_offered_for_approval(site, written):
+    run = site.start("ask", script([REFUND | {"arguments": written}], [PAY]), {"asks": False})
+    assert_no_stall(site, run)
+    assert result(run).endswith(" | paid 5") and site.effects(run) == ["paid 5"]
+
+
+@pytest.mark.variant
+def test_a_new_optional_parameter_does_not_change_whether_a_call_needs_approval(site):
+    only(site, framework="openai")
+    assert_no_stall(site, run := review(site, [call("refund", cents=0)], deployed="with_note"))
+    assert same_output(run) == "output refunded 0"
 
 
 def test_each_attempt_gets_the_defaults_with_which_the_model_was_called(site):

@@ -165,12 +165,14 @@ class AgentRun:
         variables = self.variables or contextvars.copy_context()
         return await self.begin(variables.run(lambda: calls.step(body, **(arguments or {}))))
 
-    async def approvals(self, calls: Sequence[tuple[str, dict[str, Any]]]) -> list[bool]:
-        """Asks for all of them at once."""
-        if not (approve := self.options.get("approve")):
-            self.run.refuse(f"the tool {calls[0][0]} needs approval: pass the option approve, as in durable(ctx, agent, approve=ask)")
+    async def approvals(self, calls: Sequence[tuple[str, dict[str, Any] | None]]) -> list[bool]:
+        """Asks for all of them at once. An invalid call has no arguments, and passes: its reading raises before the tool is called."""
 
-        async def decide(name: str, arguments: dict[str, Any]) -> bool:
+        async def decide(name: str, arguments: dict[str, Any] | None) -> bool:
+            if arguments is None:
+                return True
+            if not (approve := self.options.get("approve")):
+                self.run.refuse(f"the tool {name} needs approval: pass the option approve, as in durable(ctx, agent, approve=ask)")
             call = ToolCall(self.run.key(f"{self.id} {self.label(f'approval {name}', arguments)}"), name, arguments)
             if type(decision := await approve(call)) is not bool:
                 self.run.refuse(f"the option approve has returned a {type(decision).__name__} for {name}: return True or False")

@@ -32,8 +32,6 @@ def _set_invocation(tool: Any, invoke: Any) -> None:
     if invocation(tool) is tool.on_invoke_tool:
         tool.on_invoke_tool = invoke
     else:
-        # The framework checks the arguments for `needs_approval` through these attributes.
-        vars(invoke).update(vars(invocation(tool)))
         tool.on_invoke_tool._invoke_tool_impl = invoke
 
 
@@ -45,10 +43,10 @@ def _report_bad_arguments(context: RunContextWrapper[Any], error: Exception) -> 
 
 
 class Copies:
-    def __init__(self, steps: AgentRun, root: Agent[Any], config: RunConfig) -> None:
+    def __init__(self, steps: AgentRun, root: Agent[Any], config: RunConfig, parsing: Parsing) -> None:
         self.steps, self.root, self.config = steps, original(root), config
         self.agents: dict[int, Agent[Any]] = {}
-        self.parsing = Parsing(steps)
+        self.parsing = parsing
 
     def agent(self, agent: Agent[Any]) -> Agent[Any]:
         agent = original(agent)
@@ -142,6 +140,7 @@ class Copies:
         if not isinstance(tool, FunctionTool):
             self.steps.refuse_feature(type(tool).__name__, "do its work in a function tool")
         self.parsing.register(made := copy.copy(tool), tool)
+        made.needs_approval = self.parsing.approval_policy(tool.needs_approval)
         made.tool_input_guardrails = self.guardrails(tool.tool_input_guardrails, f"{prefix}{tool.qualified_name}/")
         made.tool_output_guardrails = self.guardrails(tool.tool_output_guardrails, f"{prefix}{tool.qualified_name}/")
         if tool._use_default_failure_error_function or tool._failure_error_function is default_tool_error_function:

@@ -10,7 +10,7 @@ from typing import Any
 from agents import AgentOutputSchemaBase, FunctionTool, ItemHelpers, ModelBehaviorError, ModelResponse
 from agents._function_tool_arguments import PreparedFunctionArguments
 from agents._tool_identity import get_tool_call_qualified_name
-from agents.tool import _parse_function_tool_json_input
+from agents.tool import _parse_function_tool_json_input, default_tool_error_function
 from agents.util._json import validate_json
 from pydantic import ValidationError
 
@@ -55,11 +55,12 @@ def _of_tool(tool: FunctionTool, written: str) -> Parser:
             # The framework's own function returns the arguments by position.
             by_name = types.SimpleNamespace(params_pydantic_model=schema.params_pydantic_model, to_call_args=with_names)
             return dict(rebound(cells["_prepare_arguments"], schema=by_name)(text, tool.name).kwargs)
+        given = _parse_function_tool_json_input(tool_name=tool.name, input_json=text)
         if not adapter:
             # The tool parses by itself, so only its schema shows what it would drop.
-            return {name: one for name, one in parsed(text).items() if name in tool.params_json_schema.get("properties", ())}
+            return {name: one for name, one in given.items() if name in tool.params_json_schema.get("properties", ())}
         try:
-            return {_INPUT: adapter.validate_python(_parse_function_tool_json_input(tool_name=tool.name, input_json=text))}
+            return {_INPUT: adapter.validate_python(given)}
         except ValidationError:
             raise ModelBehaviorError(f"Invalid JSON input for tool {tool.name}") from None
 
@@ -71,7 +72,11 @@ def _of_tool(tool: FunctionTool, written: str) -> Parser:
     def hint(name: str) -> Any:
         return schema.params_pydantic_model.model_fields[name].annotation if schema else adapter._type if adapter else Any
 
-    return Parser(f"the call of {tool.name}", written, parse, hint, tool.params_json_schema, _ERRORS)
+    def as_arguments(values: dict[str, Any]) -> Any:
+        """A tool that parses by itself gets the whole text."""
+        return values if schema else values[_INPUT] if adapter else parsed(written)
+
+    return Parser(f"the call of {tool.name}", written, parse, hint, tool.params_json_schema, _ERRORS, as_arguments=as_arguments)
 
 
 def _of_handoff(handoff: Any, written: str) -> Parser | None:
@@ -151,6 +156,16 @@ class Parsing:
             return invoke
         return rebound(invoke, type_adapter=types.SimpleNamespace(validate_json=lambda *_, **__: values()[_INPUT]))
 
+    def arguments(self, call_id: str) -> dict[str, Any] | None:
+        shown: dict[str, Any] | None = self.steps.run.convert(self.by_call_id[call_id].arguments)
+        return shown
+
+    def approval_policy(self, policy: Any) -> Any:
+        """The framework asks its policy only about arguments that parsing leaves unchanged. It would judge that by today's code."""
+        if not callable(policy):
+            return policy
+        return lambda context, written, call_id: self.arguments(call_id) != written or policy(context, written, call_id)
+
     def invoking(self, invoke: Any) -> Callable[[Any, str], Any]:
         """The framework's invocation of a tool, with the recorded arguments."""
         cells = captured(invoke)
@@ -164,8 +179,13 @@ class Parsing:
             if "params_adapter" in cells:
                 adapter = types.SimpleNamespace(validate_python=lambda _: values()[_INPUT])
                 return await rebound(invoke, params_adapter=adapter)(context, text)
-            # The check for an approval may have parsed them.
-            context._function_tool_arguments = None
-            return await rebound(invoke, _prepare_arguments=functools.partial(prepared, values))(context, text)
+            if "schema" in cells:
+                return await rebound(invoke, _prepare_arguments=functools.partial(prepared, values))(context, text)
+            try:
+                values()
+            except ModelBehaviorError as error:
+                # A tool that parses by itself has no handler of errors.
+                return default_tool_error_function(context, error)
+            return await invoke(context, text)
 
-        return with_values if cells.keys() & {"schema", "params_adapter"} else invoke
+        return with_values

@@ -9,7 +9,10 @@ from .._replay.options import CallOptions
 
 @dataclasses.dataclass(frozen=True)
 class ToolCall:
-    """A call that needs approval. Unlike the model's id for it, `id` stands for no other call, run or arguments."""
+    """A valid call that needs approval. Unlike the model's id for it, `id` stands for no other call, run or arguments.
+
+    `arguments` are the recorded values that the tool gets, with their defaults, by the names of its parameters and in JSON's types.
+    """
 
     id: str
     name: str

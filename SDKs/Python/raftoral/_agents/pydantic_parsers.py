@@ -96,9 +96,9 @@ class Parsing:
 
     def __init__(self, steps: AgentRun, output_schema: Callable[[], Any]) -> None:
         self.steps, self.output_schema = steps, output_schema
-        # Of the latest response: its tools, and by the ids of its calls what the model has written and the values of that.
+        # Of the latest response: its tools, and the values by the ids of its calls.
         self.tools: dict[str, Any] = {}
-        self.settled: dict[str, tuple[Any, Values]] = {}
+        self.settled: dict[str, Values | None] = {}
 
     def processor(self, tools: dict[str, Any], name: str | None) -> Any:
         """That of an output tool, or without a name that of text. None if it parses nothing."""
@@ -123,17 +123,23 @@ class Parsing:
         """Returns the tools for the framework."""
         self.tools, parsers = tools, self.parsers(tools, response, ctx)
         ids = {OUTPUT: OUTPUT} | readings.by_key(call.tool_call_id for call in response.tool_calls)
-        self.settled = {ids[key]: (parsers[key].written, values) for key, values in readings.follow(self.steps, stored, parsers).items()}
+        self.settled = {ids[key]: values for key, values in readings.follow(self.steps, stored, parsers).items()}
         called = {call.tool_name for call in response.tool_calls if call.tool_name in tools and not self.processor(tools, call.tool_name)}
         return tools | {name: dataclasses.replace(tools[name], args_validator=_Validator(tools[name].args_validator)) for name in called}
 
     def prepare(self, call: Any, written: Any, ctx: RunContext[Any]) -> None:
         """Precedes the validation of a call, or with None that of text."""
-        former, values = self.settled.get(call.tool_call_id if call else OUTPUT, (None, None))
-        if former != (written or {}):
+        key = call.tool_call_id if call else OUTPUT
+        if not (values := self.settled.get(key)) or values.parser.written != (written or {}):
             parser = self.parser(self.tools, call and call.tool_name, written, ctx)
-            values = readings.settle(self.steps, parser) if parser else None
+            values = self.settled[key] = readings.settle(self.steps, parser) if parser else None
         _due.set(values)
+
+    def arguments(self, call: Any) -> dict[str, Any] | None:
+        if not (values := self.settled.get(call.tool_call_id)):
+            self.steps.run.refuse(f"message_history ends with a call of {call.tool_name} that needs approval: pass deferred_tool_results")
+        shown: dict[str, Any] | None = self.steps.run.convert(values.arguments)
+        return shown
 
     def output(self, call: Any, own: Callable[[], Any]) -> Any:
         """Replaces the outcome of an output's validation."""

@@ -243,5 +243,5 @@ class Durability(engine.BaseDurabilityCapability[Any]):
     async def handle_deferred_tool_calls(self, ctx: RunContext[Any], *, requests: DeferredToolRequests) -> DeferredToolResults | None:
         if not (calls := requests.approvals):
             return None
-        decisions = await self.steps.approvals([(call.tool_name, copy.deepcopy(parsed(call.args))) for call in calls])
+        decisions = await self.steps.approvals([(call.tool_name, self.parsing.arguments(call)) for call in calls])
         return requests.build_results(approvals={call.tool_call_id: one for call, one in zip(calls, decisions, strict=True)})

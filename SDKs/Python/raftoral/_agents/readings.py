@@ -4,8 +4,10 @@ Only the worker that has called the model has the types that the model was offer
 function takes the values from there. A worker that would get others stalls in its replay, so it cannot begin an attempt either.
 """
 
-import functools
+import contextlib
+import dataclasses
 import hashlib
+import json
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
@@ -24,8 +26,6 @@ READINGS = "raftoral/readings"
 OUTPUT = "output"
 _REMEDY = "The run continues on a worker that has the types that the model was offered: finish the deploy, or restore them"
 Reading = dict[str, Any]
-# Makes new instances in each call, because the user's code may change them. Raises the framework's error for invalid input.
-Values = Callable[[], dict[str, Any]]
 
 
 class Parser(NamedTuple):
@@ -40,6 +40,8 @@ class Parser(NamedTuple):
     # The framework's errors for invalid input. The first is made from a message.
     errors: tuple[type[Exception], ...]
     is_output: bool = False
+    # Makes the arguments for an approver from the values, both in JSON's types.
+    as_arguments: Callable[[dict[str, Any]], dict[str, Any]] = dict
 
 
 class _FormerRead:
@@ -83,6 +85,25 @@ def _digest(value: Any, has_private: bool = False) -> str:
         return ""
 
 
+def _as_json(value: Any) -> Any:
+    """Unlike pydantic's dump, it has the fields that are excluded or that a serializer hides. A secret stays masked."""
+    if record := record_of(type(value)):
+        return _as_json({name: getattr(value, name, None) for name in record.fields} | record.extras(value))
+    if isinstance(value, Mapping):
+        return {str(_as_json(key)): _as_json(item) for key, item in value.items()}
+    if isinstance(value, set | frozenset):
+        return sorted(map(_as_json, value), key=repr)
+    if isinstance(value, list | tuple | Iterator):
+        items: list[Any] = []
+        # Pydantic validates the items of an iterator only now.
+        with contextlib.suppress(ValueError):
+            items.extend(map(_as_json, value))
+        return items
+    if isinstance(value, bytes):
+        return value.decode(errors="backslashreplace")
+    return to_jsonable_python(value, fallback=lambda one: type(one).__name__)
+
+
 def _drawn(parser: Parser, own: dict[str, Any], names: list[str]) -> list[str]:
     """Those of the names for which each parse gives another value."""
     again = parser.parse(parser.written) if names else {}
@@ -122,7 +143,11 @@ def _reading(rules: Rules, parser: Parser) -> Reading | None:
             f"each replay would get another {drawn[0]!r} from {parser.what}, because its type draws a value and cannot be stored: "
             "remove the drawn default, or the secret, private or excluded part"
         )
-    return {"values": stored, "schema": _digest(parser.schema)}
+    reading: Reading = {"values": stored, "schema": _digest(parser.schema)}
+    for name, one in stored.items():
+        if not (parser.is_output or isinstance(one, str)) and (shown := _as_json(own[name])) != json.loads(one[0]):
+            reading.setdefault("shown", {})[name] = json.dumps(shown)
+    return reading
 
 
 def record(steps: AgentRun, parsers: Mapping[str, Parser]) -> dict[str, Any]:
@@ -158,9 +183,34 @@ def _restored(rules: Rules, parser: Parser, reading: Reading) -> dict[str, Any]:
     return own
 
 
-def _refuse_again(parser: Parser, message: str) -> dict[str, Any]:
-    parser.parse(parser.written)
-    raise parser.errors[0](message)
+@dataclasses.dataclass(frozen=True)
+class Values:
+    """Those of one call or output. There is no reading after a bug of a validator."""
+
+    rules: Rules
+    parser: Parser
+    reading: Reading | None
+
+    def __call__(self) -> dict[str, Any]:
+        """Makes new instances, because the user's code may change them. Raises the framework's error for invalid input."""
+        if self.reading and "values" in self.reading:
+            return _restored(self.rules, self.parser, self.reading)
+        own = self.parser.parse(self.parser.written)
+        if self.reading:
+            raise self.parser.errors[0](self.reading["error"])
+        return own
+
+    def arguments(self) -> dict[str, Any] | None:
+        """What an approver sees, or None for an invalid call. No deploy changes it, so it lacks a parameter that was added later."""
+        if not self.reading:
+            return self.parser.as_arguments(_as_json(self()))
+        if "error" in self.reading:
+            return None
+        shown = self.reading.get("shown", {})
+        return self.parser.as_arguments({
+            name: _as_json(self()[name]) if isinstance(one, str) else json.loads(shown.get(name, one[0]))
+            for name, one in self.reading["values"].items()
+        })  # fmt: skip
 
 
 def _pinned(steps: AgentRun, parser: Parser) -> Reading | None:
@@ -179,16 +229,12 @@ def _pinned(steps: AgentRun, parser: Parser) -> Reading | None:
 def settle(steps: AgentRun, parser: Parser, reading: Reading | None = None) -> Values:
     """Stalls unless this worker gets the recorded values. Without a reading, as for text that a hook has changed, it pins one."""
     reading = reading or steps.run.convert(_pinned, steps, parser)
-    if reading is None:
-        return functools.partial(parser.parse, parser.written)
-    if "error" in reading:
-        return functools.partial(_refuse_again, parser, reading["error"])
-    restore = functools.partial(_restored, steps.run.rules, parser, reading)
     try:
-        restore()
+        if reading and "values" in reading:
+            _restored(steps.run.rules, parser, reading)
     except Exception as error:  # noqa: BLE001
         steps.run.refuse(f"this code of the agent {steps.name} cannot read {parser.what} as it was recorded: {error}. {_REMEDY}")
-    return restore
+    return Values(steps.run.rules, parser, reading)
 
 
 def follow(steps: AgentRun, stored: Mapping[str, Any], parsers: Mapping[str, Parser]) -> dict[str, Values]:

@@ -79,6 +79,16 @@ async def file(ticket: Ticket, copies: int = 1) -> str:
     return f"{ticket.id} {copies}"
 
 
+def book(receipt: Receipt) -> str:
+    return record(f"booked {receipt.total}")
+
+
+def book_with_note(receipt: Receipt, note: str = "none") -> str:
+    return record(f"booked {receipt.total} {note}")
+
+
+for one in book, book_with_note:
+    AGENTS[one.__name__] = Agent(model, tools=[Tool(one, name="book", requires_approval=True)])
 AGENTS["filing"] = Agent(model, output_type=ToolOutput(file, name="file"))
 
 

@@ -391,6 +391,18 @@ def test_a_new_optional_parameter_does_not_change_whether_a_call_needs_approval(
     assert same_output(run) == "output refunded 0"
 
 
+def test_a_new_optional_parameter_gets_its_default(site, model):
+    """Pydantic AI flattens a single model, and OpenAI Agents ignores an unknown argument."""
+    if site.options["framework"] == "pydantic":
+        run = ask_during_deploy(site, model, script([call("book", total=5)]), "book", "book_with_note")
+    else:
+        run = ask_during_deploy(site, model, script([call("refund", cents=5, note=9)]), "usual", "with_note")
+    wait_for("a question or a stall", lambda: site.effects(run) or site.events(run, "workflow_task_failed"))
+    assert site.effects(run), site.stall(run).message
+    run.signal(site.effects(run)[0].split()[-1], True)
+    assert result(run).endswith(" 5 none")
+
+
 def test_each_attempt_gets_the_defaults_with_which_the_model_was_called(site):
     result(run := approve_shipping(site, "other_default", order={"invented": 1}))
     first, second = shipments(site, run)

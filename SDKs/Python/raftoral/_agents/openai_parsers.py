@@ -3,8 +3,9 @@
 import collections
 import copy
 import functools
+import json
 import types
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 from agents import AgentOutputSchemaBase, FunctionTool, ItemHelpers, ModelBehaviorError, ModelResponse
@@ -76,7 +77,14 @@ def _of_tool(tool: FunctionTool, written: str) -> Parser:
         """A tool that parses by itself gets the whole text."""
         return values if schema else values[_INPUT] if adapter else parsed(written)
 
-    return Parser(f"the call of {tool.name}", written, parse, hint, tool.params_json_schema, _ERRORS, as_arguments=as_arguments)
+    def rewritten(recorded: Collection[str]) -> str:
+        """The framework has ignored the keys that were no parameters."""
+        fields = schema.params_pydantic_model.model_fields if schema else {}
+        newer = [key for name, field in fields.items() if name not in recorded for key in (name, field.validation_alias)]
+        return json.dumps({key: one for key, one in parsed(written).items() if key not in newer})
+
+    parser = Parser(f"the call of {tool.name}", written, parse, hint, tool.params_json_schema, _ERRORS)
+    return parser._replace(as_arguments=as_arguments, rewritten=rewritten)
 
 
 def _of_handoff(handoff: Any, written: str) -> Parser | None:

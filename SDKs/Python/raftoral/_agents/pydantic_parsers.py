@@ -3,17 +3,19 @@
 import contextvars
 import copy
 import dataclasses
+import json
 import typing
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 from pydantic import ValidationError
 from pydantic_ai import ModelRetry, RunContext, _output
+from pydantic_ai._utils import is_model_like
 from pydantic_ai.messages import ModelResponse
 
 from .._wire.values import Parameters
 from . import readings
-from .agent_run import AgentRun
+from .agent_run import AgentRun, parsed
 from .readings import OUTPUT, Parser, Values
 
 _ERRORS = ModelRetry, ValidationError
@@ -41,17 +43,25 @@ def _parameter_hint(function: Any, name: str) -> Any:
 
 
 def _of_arguments(name: str, tool: Any, written: Any, ctx: RunContext[Any]) -> Parser:
+    source = tool
+    while hasattr(source, "source_tool"):
+        source = source.source_tool
+    schema: Any = getattr(getattr(source, "call_func", None), "__self__", None)
+
     def parse(given: Any) -> Any:
         validate = tool.args_validator.validate_json if given and isinstance(given, str) else tool.args_validator.validate_python
         return validate(copy.deepcopy(given or {}), context=ctx.validation_context)
 
     def hint(parameter: str) -> Any:
-        source = tool
-        while hasattr(source, "source_tool"):
-            source = source.source_tool
-        return _parameter_hint(source.call_func.__self__.function, parameter) if hasattr(source, "call_func") else Any
+        return _parameter_hint(schema.function, parameter) if schema else Any
 
-    return Parser(f"the call of {name}", written, parse, hint, tool.tool_def.parameters_json_schema, _ERRORS)
+    def rewritten(recorded: Collection[str]) -> Any:
+        """While a model is the only parameter, the framework offers its fields as the arguments."""
+        given, first = parsed(written), next(iter(recorded), "")
+        was_flat = len(recorded) == 1 and is_model_like(hint(first)) and given.keys() != {first}
+        return json.dumps({first: given}) if was_flat and not schema.single_arg_name else written
+
+    return Parser(f"the call of {name}", written, parse, hint, tool.tool_def.parameters_json_schema, _ERRORS, rewritten=rewritten)
 
 
 def _has_parameters(processor: Any) -> bool:

@@ -8,7 +8,7 @@ import contextlib
 import dataclasses
 import hashlib
 import json
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from pydantic_core import to_jsonable_python
@@ -42,6 +42,8 @@ class Parser(NamedTuple):
     is_output: bool = False
     # Makes the arguments for an approver from the values, both in JSON's types.
     as_arguments: Callable[[dict[str, Any]], dict[str, Any]] = dict
+    # From the names of the recorded values, makes the input with which this code gives each newer parameter its default.
+    rewritten: Callable[[Collection[str]], Any] | None = None
 
 
 class _FormerRead:
@@ -163,6 +165,8 @@ def record(steps: AgentRun, parsers: Mapping[str, Parser]) -> dict[str, Any]:
 
 def _restored(rules: Rules, parser: Parser, reading: Reading) -> dict[str, Any]:
     stored = reading["values"]
+    if parser.rewritten and reading["schema"] != _digest(parser.schema):
+        parser = parser._replace(written=parser.rewritten(stored))
     try:
         own = parser.parse(parser.written)
     except parser.errors as error:
@@ -173,8 +177,10 @@ def _restored(rules: Rules, parser: Parser, reading: Reading) -> dict[str, Any]:
     if dropped := stored.keys() - own.keys():
         raise UsageError(f"it drops {min(dropped)!r}")
     added = [name for name in own if name not in stored]
-    if unsettled := [name for name in added if name in parsed(parser.written)] or _drawn(parser, own, added):
-        raise UsageError(f"it has a new {unsettled[0]!r}, which takes no constant default")
+    if revived := [name for name in added if name in parsed(parser.written)]:
+        raise UsageError(f"it reads {revived[0]!r}, which the model has written but the former code has ignored")
+    if drawn := _drawn(parser, own, added):
+        raise UsageError(f"it has a new {drawn[0]!r}, whose default is not constant")
     for name, one in stored.items():
         if not isinstance(one, str):
             own[name] = _taken(rules, parser, name, one)

@@ -403,6 +403,21 @@ def test_a_new_optional_parameter_gets_its_default(site, model):
     assert result(run).endswith(" 5 none")
 
 
+MALFORMED = {
+    "surrogate": '{"cents": 5, "note": "a\\ud83d"}',
+    "key": '{"cents": 5, "\\ud83d": 1}',
+    "nan": '{"cents": NaN}',
+    "digits": '{"cents": 1%s}' % ("0" * 5000),
+    **{f"depth {depth}": '{"cents": %s}' % ("[" * depth + "]" * depth) for depth in (190, 600, 5000)},
+}
+
+
+@pytest.mark.parametrize("kind", ["surrogate", *variants(*list(MALFORMED)[1:])])
+def test_the_model_is_told_of_malformed_arguments(site, kind):
+    assert_no_stall(site, run := ask(site, [one | {"arguments": MALFORMED[kind]} for one in (PAY, REFUND)]))
+    assert result(run).lower().count("error") >= 2 and site.effects(run) == []
+
+
 def test_each_attempt_gets_the_defaults_with_which_the_model_was_called(site):
     result(run := approve_shipping(site, "other_default", order={"invented": 1}))
     first, second = shipments(site, run)

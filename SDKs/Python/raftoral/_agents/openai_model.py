@@ -3,6 +3,7 @@
 import contextlib
 import copy
 import dataclasses
+import json
 from collections.abc import AsyncIterator
 from typing import Any, NoReturn
 
@@ -17,6 +18,7 @@ from agents.models.fake_id import FAKE_RESPONSES_ID
 from agents.run_internal.turn_preparation import get_model, get_model_settings
 from agents.usage import _response_usage_to_usage, deserialize_usage, serialize_usage
 from openai._models import construct_type
+from pydantic_core import from_json
 
 from .._worker.attempt import attempt
 from . import readings
@@ -70,10 +72,22 @@ def _with_provider_ids(items: list[Any]) -> list[Any]:
     return [one | {"call_id": ids.of(one["call_id"])} if isinstance(one, dict) and one.get("call_id") else one for one in items]
 
 
+def _harmless(arguments: str | None) -> str:
+    """The framework accepts lone surrogates and any depth, and then fails on them. As a quoted string, such text is merely invalid."""
+    try:
+        from_json(arguments or "{}")
+    except (ValueError, TypeError):
+        return json.dumps(arguments)
+    return arguments or ""
+
+
 def _loaded(stored: dict[str, Any]) -> ModelResponse:
     response = ModelResponse([], deserialize_usage(stored["usage"]), stored["id"], end_turn=stored["end_turn"])
     # The client validates no response, so a provider's items may not fit their types.
     items: list[Any] = [construct_type(type_=TResponseOutputItem, value=item) for item in stored["output"]]
+    for call in items:
+        if call.type == "function_call":
+            call.arguments = _harmless(call.arguments)
     response.output = items
     return response
 

@@ -418,6 +418,14 @@ def test_the_model_is_told_of_malformed_arguments(site, kind):
     assert result(run).lower().count("error") >= 2 and site.effects(run) == []
 
 
+@pytest.mark.variant
+@pytest.mark.parametrize("stream", [True, False])
+def test_a_lone_surrogate_anywhere_in_a_response_is_escaped(site, stream):
+    turn = [call("pay", "id\ud83d", cents=5), call("name\ud83d"), PAY | {"arguments": '{"cents": 6, "note": "\ud83d"}'}]
+    run = ask(site, turn, "text\ud83d", stream=stream)
+    assert result(run) == "text\\ud83d" and site.effects(run) == ["paid 5"]
+
+
 def test_each_attempt_gets_the_defaults_with_which_the_model_was_called(site):
     result(run := approve_shipping(site, "other_default", order={"invented": 1}))
     first, second = shipments(site, run)

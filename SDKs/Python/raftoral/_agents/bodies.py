@@ -44,3 +44,13 @@ def as_async(function: Callable[..., Any]) -> Callable[..., Any]:
         return await result if inspect.isawaitable(result) else result
 
     return in_thread
+
+
+def encodable(response: Any) -> Any:
+    """Escapes the lone surrogates in JSON's types. No later request could contain one. Two halves from a stream's chunks are joined."""
+    if isinstance(response, str):
+        joined = response.encode("utf-16", "surrogatepass").decode("utf-16", "surrogatepass")
+        return joined.encode(errors="backslashreplace").decode()
+    if isinstance(response, dict):
+        return dict(map(encodable, response.items()))
+    return list(map(encodable, response)) if isinstance(response, list | tuple) else response

@@ -23,7 +23,7 @@ from pydantic_core import from_json
 from .._worker.attempt import attempt
 from . import readings
 from .agent_run import KNOWN_TOOLS, AgentRun
-from .bodies import CUT_STREAM
+from .bodies import CUT_STREAM, encodable
 from .call_ids import ProviderIds, own_id
 from .openai_parsers import Parsing
 
@@ -133,8 +133,10 @@ class RecordedModel(Model):
         response = await (_streamed(model, request) if self.steps.options.get("stream", True) else model.get_response(**request))
         output = [item.model_dump(mode="json", by_alias=True, exclude_unset=True, warnings=False) for item in response.output]
         stored = {"output": output, "usage": serialize_usage(response.usage), "id": response.response_id, "end_turn": response.end_turn}
+        stored = dict(encodable(stored))
+        response = _loaded(stored)
         targets = _targets(response, request)
-        parsers = self.parsing.parsers(self.parsing.written(_loaded(stored), targets, request["output_schema"]))
+        parsers = self.parsing.parsers(self.parsing.written(response, targets, request["output_schema"]))
         return stored | {KNOWN_TOOLS: {name: bool(found) for name, found in targets.items()}} | readings.record(self.steps, parsers)
 
     def stream_response(self, *_: Any, **__: Any) -> NoReturn:

@@ -27,7 +27,7 @@ from .._replay.internals import running_loop
 from .._worker.attempt import attempt
 from . import readings
 from .agent_run import KNOWN_TOOLS, AgentRun, parsed
-from .bodies import CUT_STREAM, as_async
+from .bodies import CUT_STREAM, as_async, encodable
 from .call_ids import ProviderIds, own_id
 from .pydantic_callbacks import raw_output
 from .pydantic_parsers import Parsing
@@ -121,7 +121,7 @@ class _Operation:
         async def work(_: object) -> Any:
             if isinstance(outcome := await self.outcome(params), Unstorable):
                 return outcome
-            response = load(outcome)
+            response = load(outcome := encodable(outcome))
             known = {call.tool_name: call.tool_name in tools for call in response.tool_calls}
             return outcome | {KNOWN_TOOLS: known} | readings.record(self.steps, self.parsing.parsers(tools, response, ctx))
 

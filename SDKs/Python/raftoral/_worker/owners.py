@@ -13,6 +13,7 @@ from .._wire.channel import Channel
 from .cache import Cache
 from .large_values import LargeValues
 from .points import Points
+from .stalls import Stalls
 
 
 class _Steps(Protocol):
@@ -42,6 +43,7 @@ class TaskOwner(Protocol):
     cache: Cache
     large: LargeValues
     points: Points
+    stalls: Stalls
     makes_forecasts: bool
     version_fields: bytes
     plain_fields: bytes

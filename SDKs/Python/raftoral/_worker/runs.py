@@ -22,6 +22,7 @@ from .decisions import Completion, Decisions
 from .large_values import LargeValues
 from .owners import RunWorker
 from .points import Points
+from .stalls import Stalls
 from .workflow_task import WorkflowTask, query_result
 
 # The wake-ups from outside that a run's history records. Each causes a replay, which may cause the next one.
@@ -47,6 +48,7 @@ class Runs:
         self.worker, self.cache = worker, Cache(cached_count)
         self.large = LargeValues(worker.client)
         self.points = Points()
+        self.stalls = Stalls()
         self.tasks: dict[str, Decisions] = {}
         self.wakeups: dict[str, Wakeup] = {}
         self.rooms: weakref.WeakValueDictionary[str, Room] = weakref.WeakValueDictionary()

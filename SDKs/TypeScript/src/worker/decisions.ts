@@ -19,6 +19,7 @@ import type { Disturbances } from "./disturbances";
 import type { LargeValues } from "./large";
 import { needsRoom, sendsResults } from "./map-results";
 import type { Points } from "./points";
+import type { Stalls } from "./stalls";
 
 // The steps, children and sent signals that a run has open. Further ones wait in the worker.
 const OPEN_WORK_COUNT_MAX = 1_000;
@@ -54,6 +55,7 @@ export interface Shared {
   readonly cache: Cache;
   readonly large: LargeValues;
   readonly points: Points;
+  readonly stalls: Stalls;
   readonly disturbances: Disturbances;
   readonly versionFields: Buffer;
   readonly plainFields: Buffer;

@@ -16,6 +16,7 @@ import { Disturbances } from "./disturbances";
 import { Finishes } from "./finishes";
 import { LargeValues } from "./large";
 import { Points } from "./points";
+import { Stalls } from "./stalls";
 import { COMPLETE, queryResult, Turn } from "./turn";
 
 // Workflow tasks that a worker has at a time.
@@ -37,6 +38,7 @@ export class Runs {
   readonly turns = new Table<string, Turn>();
   readonly disturbances = new Disturbances(this.worker);
   readonly points = new Points();
+  readonly stalls = new Stalls();
   readonly finishes: Finishes = new Finishes(this, this.worker.stickyQueue.name);
   /** The encoded fields that all decisions have, and all completions without and with the cache. */
   readonly versionFields: Buffer;

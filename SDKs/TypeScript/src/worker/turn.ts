@@ -212,8 +212,8 @@ export class Turn {
     const { NON_DETERMINISTIC_ERROR, WORKFLOW_WORKER_UNHANDLED_FAILURE } = api.WorkflowTaskFailedCause;
     const cause = error instanceof Mismatch ? NON_DETERMINISTIC_ERROR : WORKFLOW_WORKER_UNHANDLED_FAILURE;
     const request = { taskToken: this.task.taskToken, cause, failure: newFailure(error) };
-    // The server repeats a failed task at once. Later attempts are left to time out, which paces them.
-    if (this.task.attempt <= 1) this.worker.client.ask("RespondWorkflowTaskFailed", request).catch(ignore);
+    if (this.runs.stalls.takesReport(this.runId, this.task.attempt))
+      this.worker.client.ask("RespondWorkflowTaskFailed", request).catch(ignore);
     this.worker.report(this.entry.run.workflowId, error);
   }
 }

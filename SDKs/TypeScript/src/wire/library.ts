@@ -72,6 +72,9 @@ export class LibraryLink extends Link {
       if (stream.fields?.["grpc-status"] !== undefined) this.finish(stream, true);
       else if (session.destroyed || this.socket?.destroyed) this.close("the connection is lost");
       else if (stream.fields && !request.rstCode) this.finish(stream, true);
+      // After a GOAWAY, the library itself refuses the requests that it has yet to send. None has acted (RFC 9113 §8.7).
+      else if (!this.isOpen && request.rstCode === constants.NGHTTP2_REFUSED_STREAM)
+        this.turnAway(stream, "the server refuses new calls", true);
       else this.takeReset(stream, request.rstCode);
     };
     stream.id = this.nextId;

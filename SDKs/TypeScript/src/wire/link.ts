@@ -213,8 +213,8 @@ export abstract class Link {
     process.nextTick(stream.done, code, `${this.peers.address(this.turn).authority}: ${reason}`);
   }
 
-  protected turnAway(stream: Stream, reason: string): void {
-    const wasQueued = !stream.id && this.uploads.has(stream) && this.uplink.roundTrip < Infinity;
+  protected turnAway(stream: Stream, reason: string, isUnsent = !stream.id): void {
+    const wasQueued = isUnsent && this.uploads.has(stream) && this.uplink.roundTrip < Infinity;
     this.fail(stream, wasQueued ? UNSENT : "UNAVAILABLE", reason + this.farewell);
   }
 

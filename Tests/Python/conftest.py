@@ -26,7 +26,7 @@ pytest.register_assert_rewrite(
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "long: takes half a minute or more, so its file starts early")
-    config.addinivalue_line("markers", "variant: repeats a check in another setting; runs only with RAFTORAL_VARIANTS=all")
+    config.addinivalue_line("markers", "variant: a further case of a kind of check; runs only with RAFTORAL_VARIANTS=all")
     os.environ.setdefault("RAFTORAL", str(REPOSITORY / ".build/debug/raftoral"))
     # The developer's own would send the program and the SDKs to another server.
     for name in [name for name in os.environ if name.startswith("TEMPORAL_") and "VERSION_CHECK" not in name]:

@@ -5,7 +5,7 @@ import XCTest
 /// Members come, go, are lost, move and hand over, while machines crash: some seeds, always the same.
 final class ChurnTests: XCTestCase {
     func testChurnPasses() {
-        for seed in UInt64(1)...4 {
+        for seed in Variants.seeds(few: 2, all: 4) {
             var options = SimulationOptions(seed: seed)
             options.faultSeconds = 30
             options.isChurning = true

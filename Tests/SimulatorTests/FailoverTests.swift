@@ -6,7 +6,7 @@ import XCTest
 final class FailoverTests: XCTestCase {
     /// `InjectedBugTests` plays the same stories with their bugs.
     func testEveryStoryPassesWithoutItsBug() {
-        for story in FailoverStory.allCases {
+        for story in Variants.every(3, of: FailoverStory.allCases) {
             var options = SimulationOptions(seed: 1)
             options.onlyFailover = story
             let outcome = simulate(options)

@@ -129,7 +129,7 @@ final class FormerFailureTests: XCTestCase {
 
     func testNoneBreaksARule() throws {
         for (name, plan) in Self.plans {
-            for seed in Variants.seeds(few: 2, all: 8) {
+            for seed in Variants.seeds(few: 1, all: 8) {
                 var options = SimulationOptions(seed: seed)
                 options.plan = try Plan(plan)
                 let outcome = simulate(options)

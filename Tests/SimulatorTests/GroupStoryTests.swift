@@ -5,7 +5,7 @@ import XCTest
 final class GroupStoryTests: XCTestCase {
     /// `InjectedBugTests` plays the same stories with their bugs.
     func testEveryStoryPassesWithoutItsBug() {
-        for story in GroupStory.allCases {
+        for story in Variants.every(3, of: GroupStory.allCases) {
             var options = SimulationOptions(seed: 1)
             options.play(story)
             let outcome = simulate(options)

@@ -84,6 +84,7 @@ def test_a_planned_switch_and_back_repeats_and_fails_none_of_200_single_attempts
     assert_whole(site, ONCE | dict.fromkeys(more, 1))
 
 
+@pytest.mark.variant
 def test_a_switch_that_is_repeated_after_a_long_pause_names_the_attempts(site):
     site.follow("A standby")
     for group in 1, 2:
@@ -96,6 +97,7 @@ def test_a_switch_that_is_repeated_after_a_long_pause_names_the_attempts(site):
     assert_whole(site)
 
 
+@pytest.mark.variant
 def test_the_bucket_is_lost_too_and_a_standby_has_restarted(site):
     site.wait_until_archived()
     site.follow("A standby")
@@ -144,6 +146,7 @@ def test_a_deleted_workflow_comes_back_without_what_its_worker_remembers(site):
     assert_whole(site, ONCE | {"order-7": 2})
 
 
+@pytest.mark.variant
 def test_the_drill_shows_all_shards_and_disturbs_nothing(site):
     site.wait_until_archived()
     script = "".join(blocks("A drill")).replace("5999", str(free_port())).replace("5998", str(free_port()))
@@ -161,6 +164,7 @@ def test_the_drill_shows_all_shards_and_disturbs_nothing(site):
     assert_whole(site)
 
 
+@pytest.mark.variant
 def test_a_change_of_the_key_and_the_warning_when_its_first_step_is_skipped(site):
     def restart_with(group, *keys):
         (site.folder / "key").write_text("".join(key * 32 + "\n" for key in keys))

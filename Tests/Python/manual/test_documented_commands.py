@@ -45,6 +45,7 @@ def test_smallest_form(program, target):
 
 
 @pytest.mark.parametrize("target", LONGER)
+@pytest.mark.variant
 def test_a_target_selects_its_tests_and_passes_its_settings(program, target):
     """The tests themselves run once, in their own files."""
     file, settings = LONGER[target]

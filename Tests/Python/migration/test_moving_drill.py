@@ -5,6 +5,7 @@ import contextlib
 import itertools
 
 import grpc
+import pytest
 
 from backups.manual_site import blocks
 from migration.busy_bank import Bank, pay
@@ -14,6 +15,7 @@ from support.grpc_proxy import Proxy
 from support.nodes import wait_for
 
 
+@pytest.mark.variant
 def test_nothing_is_lost_or_doubled(move):
     check, copy, switch, release = (line.split("shop ")[1].split() for line in blocks("Move production", "../temporal/moving")[0].splitlines())
     source, numbers = move.source, itertools.count()

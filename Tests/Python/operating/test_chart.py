@@ -169,6 +169,7 @@ def test_pods_find_each_other_at_each_others_former_addresses(release):
     assert [release[ordinal].address for ordinal in (1, 2, 0)] == before and release.settle() == ids
 
 
+@pytest.mark.variant
 def test_the_job_reaches_nodes_that_require_client_certificates(release):
     release.secure()
     release.set(tls=release.values["tls"] | {"clientAuth": "required"})
@@ -186,6 +187,7 @@ def test_the_job_reaches_nodes_that_require_client_certificates(release):
     assert release.settle() == ids[:3]
 
 
+@pytest.mark.variant
 def test_a_second_release_takes_a_namespace_over(release):
     release.set(replicas=1)
     release.start(0)

@@ -98,6 +98,7 @@ class RemoteLoad:
 
 
 @pytest.mark.long
+@pytest.mark.variant
 def test_compose_and_partitions(cluster, capsys):
     seed = int(os.environ.get("RAFTORAL_SEED", random.SystemRandom().randrange(1 << 32)))
     chance = random.Random(seed)

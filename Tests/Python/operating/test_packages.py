@@ -36,6 +36,7 @@ def packages(program, tmp_path_factory):
     return folder
 
 
+@pytest.mark.variant
 def test_the_debian_package_has_what_its_units_name(packages, program):
     root = packages / "root"
     version = output(root / "usr/bin/raftoral", "--version").strip().replace("-", "~")
@@ -129,6 +130,7 @@ def test_an_installed_sdk_runs_the_example_and_has_the_fixture(packages, process
     assert "1 passed" in output(sys.executable, "-m", "pytest", "test_order.py", **options)
 
 
+@pytest.mark.variant
 def test_the_tarball_compiles_with_an_old_and_a_new_typescript_and_runs_the_example(packages, processes, tmp_path, monkeypatch):
     monkeypatch.setenv("FROM_CONDA", "1")
     version = output(processes.program, "--version").strip()

@@ -30,6 +30,7 @@ async def start(node):
     return await (await Client.connect(node.address)).start_workflow("Order", id="awaited", task_queue="nobody")
 
 
+@pytest.mark.variant
 def test_python_sdk_signals_and_terminates_beside_its_waits(node):
     async def open_calls(is_right):
         while not is_right(await asyncio.to_thread(node.metric, "open_calls")):

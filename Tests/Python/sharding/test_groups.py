@@ -59,7 +59,7 @@ async def order_during(node, namespace, work):
     return max(durations)
 
 
-@pytest.mark.parametrize(("entry", "flag"), [("old", "--namespace"), ("new", "--namespace"), ("old", "--halve")])
+@pytest.mark.parametrize(("entry", "flag"), [*(pytest.param(entry, "--namespace", marks=pytest.mark.variant) for entry in ("old", "new")), ("old", "--halve")])
 def test_no_call_of_an_sdk_fails_while_its_namespace_moves(processes, entry, flag):
     groups = Groups(processes, 3)
     groups.command("namespace", "create", "shop")

@@ -172,7 +172,7 @@ def test_a_group_that_is_down_gets_results_endpoints_and_deletions_when_it_retur
     wait_for("the deletion", lambda: "old" not in listed(p))
 
 
-@pytest.mark.parametrize("lost", [1, 2])
+@pytest.mark.parametrize("lost", [1, pytest.param(2, marks=pytest.mark.variant)])
 def test_the_registry_follows_a_group_that_is_recovered_from_an_old_replica(processes, lost):
     groups = Groups(processes)
     groups.add("deleted", "twice")

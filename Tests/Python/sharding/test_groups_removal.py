@@ -73,6 +73,7 @@ def test_the_nodes_of_a_removed_group_admit_each_other(processes):
         assert workflows(restore_all(processes, name)[0]) == ["first"]
 
 
+@pytest.mark.variant
 def test_all_times_around_the_life_of_a_group_are_restored(processes):
     groups = Groups(processes, 1, *ARCHIVE)
     groups.command("namespace", "create", "shop")

@@ -19,6 +19,7 @@ from support.nodes import wait_for
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("bucket")]
 
 
+@pytest.mark.variant
 def test_a_halving_in_s3_is_promoted_and_restored_from_its_pause(processes, tmp_path):
     with Moto(tmp_path) as store, mock.patch.dict(os.environ, environment(store.variables), clear=True):
         flags = ("--archive", store.bucket(), "--archive-key-file", "key")

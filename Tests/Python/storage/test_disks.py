@@ -161,7 +161,7 @@ def test_one_full_disk_under_all_nodes(processes, disks):
     check_values(nodes[1], load.acknowledged)
 
 
-@pytest.mark.parametrize("count", [1, 3])
+@pytest.mark.parametrize("count", [pytest.param(1, marks=pytest.mark.variant), 3])
 def test_no_room_for_the_state_stores(processes, disks, count):
     """No disk has room for a batch of the usual size (`storeByteCount`), so the stores get smaller ones, up to the reserve."""
     own = [disks(96) for _ in range(count)]

@@ -41,7 +41,7 @@ def whole_history(loaded, execution, page_size):
             return events
 
 
-@pytest.mark.parametrize("is_killed", [False, True])
+@pytest.mark.parametrize("is_killed", [pytest.param(False, marks=pytest.mark.variant), True])
 def test_each_waiting_run_is_woken(loaded, is_killed):
     inputs = loaded.start(RUN_COUNT, RUN_BYTE_COUNT)
     loaded.complete(loaded.tasks(RUN_COUNT), timer(86_400))

@@ -12,6 +12,7 @@ from support.temporal_player import Player, command, payload, payloads
 from web_ui.codec_server import CodecServer, seal, unseal
 from web_ui.page_browser import Tab, launch_browser
 
+pytestmark = pytest.mark.variant
 ODD = "-a 'b' \"c\" $(d) ü<b>"
 numbers = itertools.count()
 by_both = pytest.mark.parametrize("by", ["button", "command"])

@@ -12,6 +12,7 @@ from support.nodes import Processes
 from support.temporal_player import Player, command, payload
 from web_ui.page_browser import Tab, launch_browser
 
+pytestmark = pytest.mark.variant
 FILES = pathlib.Path(__file__).parents[3] / "Sources/2-Server/Page/files"
 FIRST_VIEW_BYTES_MAX = 68 * 1024
 ALL_FILES_BYTES_MAX = 133 * 1024

@@ -63,7 +63,8 @@ class _DurableAgent:
             kept = {name: value for name, value in arguments.items() if name in ("run_config", "hooks", "error_handlers", "max_turns")}
             while calls := result.interruptions:
                 state = result.to_state()
-                decisions = await steps.approvals([(call.qualified_name or "", parsing.arguments(call.call_id or "")) for call in calls])
+                named = [(call.call_id or "", call.qualified_name or "") for call in calls]
+                decisions = await steps.approvals([(call_id, name, parsing.arguments(call_id)) for call_id, name in named])
                 for call, is_approved in zip(calls, decisions, strict=True):
                     state.approve(call) if is_approved else state.reject(call)
                 result = await Runner.run(agent, state, **kept)

@@ -100,6 +100,9 @@ for name, (order_type, ship) in RELEASES.items():
     AGENTS[name] = Agent("shipping", model="scripted", tools=shipping, output_type=order_type)
 wiring = function_tool(wire, needs_approval=True)
 AGENTS["unusual"] = Agent("unusual", model="scripted", tools=[function_tool(unusual), function_tool(reserve), wiring])
+for name, policy in {"always": True, "by_policy": is_large, "never": False, "lenient": lambda *_: False}.items():
+    AGENTS[name] = Agent("refunds", model="scripted", tools=[function_tool(pay), function_tool(refund, needs_approval=policy)])
+AGENTS["swapped"] = Agent("refunds", model="scripted", tools=[function_tool(pay, needs_approval=True), function_tool(refund)])
 AGENTS["listing"] = Agent("listing", model="scripted", output_type=list[Ticket])
 
 

@@ -5,6 +5,7 @@ import contextlib
 
 from pydantic_ai import Agent, ModelRetry, PromptedOutput, RunContext, Tool, ToolOutput, UsageLimitExceeded, UsageLimits
 from pydantic_ai.capabilities import Hooks
+from pydantic_ai.exceptions import ApprovalRequired
 from pydantic_ai.toolsets import FunctionToolset
 from raftoral.pydantic_ai import durable
 
@@ -43,6 +44,12 @@ def pay_with_note(cents: int, note: str = "") -> str:
     return pay(cents)
 
 
+async def refund_if_approved(run: RunContext[Basket], cents: int) -> str:
+    if not run.tool_call_approved:
+        raise ApprovalRequired
+    return await refund(cents)
+
+
 def greet(run: RunContext[Basket]) -> str:
     return record("Greet Ada.")
 
@@ -72,6 +79,12 @@ AGENTS = {
 for name, (order_type, ship) in RELEASES.items():
     AGENTS[name] = Agent(model, tools=[Tool(ship, name="ship", requires_approval=True)], output_type=order_type)
 AGENTS["unusual"] = Agent(model, tools=[unusual, reserve, Tool(wire, requires_approval=True)])
+AGENTS["always"] = AGENTS["usual"]
+AGENTS["by_policy"] = Agent(model, toolsets=[FunctionToolset([refund], id="refunds").approval_required()])
+AGENTS["never"] = Agent(model, tools=[refund])
+AGENTS["lenient"] = Agent(model, toolsets=[FunctionToolset([refund], id="refunds").approval_required(lambda *_: False)])
+AGENTS["swapped"] = Agent(model, tools=[Tool(pay, requires_approval=True), refund])
+AGENTS["by_tool"] = Agent(model, tools=[Tool(refund_if_approved, name="refund")])
 AGENTS["listing"] = Agent(model, output_type=PromptedOutput([list[Ticket], Receipt]))
 
 

@@ -21,12 +21,14 @@ app = raftoral.App(given["queue"], strict=given["strict"], lease=given["lease"])
 async def turn(ctx, prompt, former=None, agent="usual", limited=False, asks=True, **options):
     async def approve(call):
         shown = f"{call.name} {call.arguments.get('cents')} {json.dumps(call.arguments)}"
-        await ctx.options(name=f"ask-{call.id}").step(record, f"asked {shown} {call.id}")
+        await ctx.options(name=f"{question}-{call.id}").step(record, f"asked {shown} {call.id}")
         return await ctx.receive(call.id)
 
     # Without the cache, a file that names another agent acts like a deploy, and saves a start of the framework.
     deployed = Path(f"{ctx.id}-agent")
-    chosen = framework.AGENTS[deployed.read_text() if deployed.exists() else agent]
+    name, _, change = (deployed.read_text() if deployed.exists() else agent).partition(" ")
+    chosen, asks = framework.AGENTS[name], asks and change != "without approve"
+    question = "mail" if change == "with another step" else "ask"
     options = {"model_options": {"backoff": 0.01}, **({"approve": approve} if asks else {}), **options}
     return await framework.turn(ctx, chosen, prompt, former, options, framework.LIMIT if limited else framework.LENIENT)
 

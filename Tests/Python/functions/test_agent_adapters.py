@@ -274,6 +274,58 @@ def variants(*values):
     return [pytest.param(one, marks=pytest.mark.variant) for one in values]
 
 
+def answer_after_deploy(site, before, after, decision, calls=(REFUND,)):
+    only(site, cache=0)
+    name = approval_id(site, run := ask(site, list(calls), agent=before))
+    deploy(site, run.id, after)
+    run.signal(name, decision)
+    return run
+
+
+@pytest.mark.parametrize("change", ["by_policy never", *variants("by_policy lenient", "by_policy always", "always never", "always lenient")])
+@pytest.mark.parametrize("decision", [False, *variants(True)])
+def test_an_offered_call_gets_its_answer_after_a_deploy_waives_approval(site, change, decision):
+    assert_no_stall(site, run := answer_after_deploy(site, *change.split(), decision))
+    assert site.effects(run)[1:] == ["refunded 5"] * decision
+
+
+@pytest.mark.variant
+@pytest.mark.parametrize("before", ["always", "by_policy"])
+def test_an_offered_call_stalls_beyond_repair_without_approve(site, before):
+    run = answer_after_deploy(site, before, "never without approve", False)
+    assert "pass the option approve" in stall_before_end(site, run)
+    code, *_ = site.processes.run("workflow", "repair", run.id, "--allow-repeats", "--yes", "--address", site.address)
+    assert code != 0 and "refunded 5" not in site.effects(run)
+    run.terminate()
+
+
+@pytest.mark.variant
+@pytest.mark.parametrize("before", ["always", "by_policy"])
+def test_a_repair_of_approve_keeps_the_denial(site, before):
+    run = answer_after_deploy(site, before, "never with another step", False)
+    assert has_stalled(site, run)
+    site.command("workflow", "repair", run.id, "--allow-repeats", "--yes")
+    site.await_events(run, "workflow_execution_completed")
+    assert "refunded 5" not in site.effects(run)
+
+
+@pytest.mark.variant
+def test_a_repair_of_another_call_keeps_the_denial(site):
+    run = answer_after_deploy(site, "always", "swapped", False, [PAY, REFUND])
+    assert has_stalled(site, run)
+    site.command("workflow", "repair", run.id, "--allow-repeats", "--yes")
+    run.signal(entries(site, run, "asked pay")[0]["what"].split()[-1], False)
+    site.await_events(run, "workflow_execution_completed")
+    assert [one for one in site.effects(run) if "asked" not in one] == ["paid 5"]
+
+
+@pytest.mark.variant
+def test_the_step_of_a_tool_that_asks_for_approval_is_replayed(site):
+    only(site, framework="pydantic")
+    assert_no_stall(site, run := answer_after_deploy(site, "by_tool", "never", False))
+    assert "refunded 5" not in site.effects(run)
+
+
 @pytest.mark.parametrize("depth", [1, *variants(2)])
 @pytest.mark.parametrize("approved", [[5, 6], *variants([5], [6])], ids=str)
 def test_parallel_inner_agents_with_equal_ids_act_on_their_own_approvals(site, model, approved, depth):

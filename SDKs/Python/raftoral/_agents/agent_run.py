@@ -13,6 +13,7 @@ from .._errors import Failed, Unstorable
 from .._replay.context import Context
 from .._replay.loop import current_task
 from .._replay.options import CallOptions, step_id
+from .._wire import values
 from .._wire.settings import check_names
 from .._worker.attempt import current
 from .bodies import AgentAttempt
@@ -22,6 +23,8 @@ from .options import AgentOptions, ToolCall
 R = TypeVar("R")
 # Under this key, the result of a model's step says for each called tool whether its worker knew it.
 KNOWN_TOOLS = "raftoral/known"
+# With the id of a call, the key of the pin that says that it needs approval.
+_APPROVAL_PIN = "raftoral/approval "
 # The call of a tool within which the code runs, as the beginning of a name, and whether that name is certain.
 _outer_call = contextvars.ContextVar("outer_call", default=("", True))
 
@@ -73,6 +76,10 @@ class AgentRun:
         self.has_ended = False
         # The tools, callbacks and hooks that options may name.
         self.known: set[str] = set()
+        # The calls that need approval according to their readings.
+        self.marked_ids: set[str] = set()
+        # The calls that have reached their tools. One that asks for approval by itself must be reached in a replay, too.
+        self.entered_ids: set[str] = set()
         # Whether the calling code belongs to another agent, which runs within one of this one's steps.
         self.is_nested: Callable[[], bool] = lambda: False
         # The context variables for steps, if they must not see those of the framework.
@@ -165,8 +172,25 @@ class AgentRun:
         variables = self.variables or contextvars.copy_context()
         return await self.begin(variables.run(lambda: calls.step(body, **(arguments or {}))))
 
-    async def approvals(self, calls: Sequence[tuple[str, dict[str, Any] | None]]) -> list[bool]:
-        """Asks for all of them at once. An invalid call has no arguments, and passes: its reading raises before the tool is called."""
+    def needs_approval(self, call_id: str) -> bool:
+        """Whether the history says so. Today's code may add to these calls, but it cannot exempt one."""
+        return call_id in self.marked_ids or self.run.pinned(_APPROVAL_PIN + call_id) is not None
+
+    async def pin_approvals(self, call_ids: Sequence[str]) -> None:
+        """A policy runs in the function, so no reading has its verdict."""
+        decided = [one for one in call_ids if one not in self.marked_ids and one not in self.entered_ids]
+        for call_id in decided:
+            if not self.needs_approval(call_id):
+                self.run.pin(_APPROVAL_PIN + call_id, values.pack(True).payloads[0])
+        if decided:
+            # The step ends the workflow task. Otherwise, the repair of a changed `approve` would drop the pins with that task.
+            await self.step("require approval", lambda _: asyncio.sleep(0), options={})
+
+    async def approvals(self, calls: Sequence[tuple[str, str, dict[str, Any] | None]]) -> list[bool]:
+        """Asks for all calls at once. Each is an id, a tool's name, and arguments.
+
+        An invalid call has no arguments, and passes: its reading raises before the tool is called.
+        """
 
         async def decide(name: str, arguments: dict[str, Any] | None) -> bool:
             if arguments is None:
@@ -178,8 +202,9 @@ class AgentRun:
                 self.run.refuse(f"the option approve has returned a {type(decision).__name__} for {name}: return True or False")
             return decision
 
+        await self.pin_approvals([call_id for call_id, _, arguments in calls if arguments is not None])
         self.check_running()
-        return list(await asyncio.gather(*(self.begin(decide(*call)) for call in calls)))
+        return list(await asyncio.gather(*(self.begin(decide(name, arguments)) for _, name, arguments in calls)))
 
     def begin(self, coroutine: Any) -> asyncio.Task[Any]:
         task = asyncio.create_task(coroutine)

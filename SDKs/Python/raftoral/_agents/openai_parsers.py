@@ -3,6 +3,7 @@
 import collections
 import copy
 import functools
+import inspect
 import json
 import types
 from collections.abc import Callable, Collection
@@ -84,7 +85,7 @@ def _of_tool(tool: FunctionTool, written: str) -> Parser:
         return json.dumps({key: one for key, one in parsed(written).items() if key not in newer})
 
     parser = Parser(f"the call of {tool.name}", written, parse, hint, tool.params_json_schema, _ERRORS)
-    return parser._replace(as_arguments=as_arguments, rewritten=rewritten)
+    return parser._replace(as_arguments=as_arguments, rewritten=rewritten, needs_approval=tool.needs_approval is True)
 
 
 def _of_handoff(handoff: Any, written: str) -> Parser | None:
@@ -144,9 +145,20 @@ class Parsing:
         for key, values in readings.follow(self.steps, stored, self.parsers(written)).items():
             made, text = written[key]
             if isinstance(made, FunctionTool):
-                self.by_call_id[calls[key].call_id] = values
+                self.follow_call(made, calls[key].call_id, values)
             else:
                 self.by_text[id(made), text].append(values)
+
+    def follow_call(self, made: FunctionTool, call_id: str, values: Values) -> None:
+        self.by_call_id[call_id] = values
+        if values.needs_approval:
+            self.steps.marked_ids.add(call_id)
+        # Not every tool gets a policy, because the framework then wants approval for a call with empty arguments.
+        if made.needs_approval is False and self.steps.needs_approval(call_id):
+            made.needs_approval = self.recorded_policy
+
+    async def recorded_policy(self, _context: object, _written: object, call_id: str) -> bool:
+        return self.steps.needs_approval(call_id)
 
     def take(self, made: object, text: str) -> Values | None:
         if waiting := self.by_text.get((id(made), text)):
@@ -172,7 +184,13 @@ class Parsing:
         """The framework asks its policy only about arguments that parsing leaves unchanged. It would judge that by today's code."""
         if not callable(policy):
             return policy
-        return lambda context, written, call_id: self.arguments(call_id) != written or policy(context, written, call_id)
+
+        async def decide(context: Any, written: dict[str, Any], call_id: str) -> bool:
+            # A replay asks the policy, too, because it may draw values.
+            verdict = self.arguments(call_id) != written or policy(context, written, call_id)
+            return bool(await verdict if inspect.isawaitable(verdict) else verdict) or self.steps.needs_approval(call_id)
+
+        return decide
 
     def invoking(self, invoke: Any) -> Callable[[Any, str], Any]:
         """The framework's invocation of a tool, with the recorded arguments."""

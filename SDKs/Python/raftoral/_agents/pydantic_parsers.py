@@ -61,7 +61,8 @@ def _of_arguments(name: str, tool: Any, written: Any, ctx: RunContext[Any]) -> P
         was_flat = len(recorded) == 1 and is_model_like(hint(first)) and given.keys() != {first}
         return json.dumps({first: given}) if was_flat and not schema.single_arg_name else written
 
-    return Parser(f"the call of {name}", written, parse, hint, tool.tool_def.parameters_json_schema, _ERRORS, rewritten=rewritten)
+    parser = Parser(f"the call of {name}", written, parse, hint, tool.tool_def.parameters_json_schema, _ERRORS)
+    return parser._replace(rewritten=rewritten, needs_approval=tool.tool_def.kind == "unapproved")
 
 
 def _has_parameters(processor: Any) -> bool:
@@ -134,6 +135,7 @@ class Parsing:
         self.tools, parsers = tools, self.parsers(tools, response, ctx)
         ids = {OUTPUT: OUTPUT} | readings.by_key(call.tool_call_id for call in response.tool_calls)
         self.settled = {ids[key]: values for key, values in readings.follow(self.steps, stored, parsers).items()}
+        self.steps.marked_ids.update(call_id for call_id, values in self.settled.items() if values and values.needs_approval)
         called = {call.tool_name for call in response.tool_calls if call.tool_name in tools and not self.processor(tools, call.tool_name)}
         return tools | {name: dataclasses.replace(tools[name], args_validator=_Validator(tools[name].args_validator)) for name in called}
 

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
 from typing import Any
 
-from pydantic_ai import DeferredToolRequests, DeferredToolResults, RunContext
+from pydantic_ai import ApprovalRequired, DeferredToolRequests, DeferredToolResults, RunContext
 from pydantic_ai import durable_exec as engine
 from pydantic_ai.messages import (
     ModelMessage,
@@ -20,6 +20,7 @@ from pydantic_ai.messages import (
 from pydantic_ai.models import Model, ModelRequestParameters
 from pydantic_ai.models.wrapper import WrapperModel
 from pydantic_ai.settings import ModelSettings
+from pydantic_ai.toolsets import AbstractToolset, FunctionToolset, WrapperToolset
 from pydantic_ai.usage import RunUsage
 
 from .._errors import Unstorable
@@ -176,6 +177,20 @@ class _Backend(engine.DurableOperationBackend[Any]):
         return ()
 
 
+@dataclasses.dataclass
+class _ApprovalGate(WrapperToolset[Any]):
+    """Stands behind all hooks and wrappers, so that a replay repeats their steps."""
+
+    steps: AgentRun
+
+    async def call_tool(self, name: str, tool_args: dict[str, Any], ctx: RunContext[Any], tool: Any) -> Any:
+        if not ctx.tool_call_approved and ctx.tool_call_id:
+            if self.steps.needs_approval(ctx.tool_call_id):
+                raise ApprovalRequired
+            self.steps.entered_ids.add(ctx.tool_call_id)
+        return await super().call_tool(name, tool_args, ctx, tool)
+
+
 class Durability(engine.BaseDurabilityCapability[Any]):
     engine_spec = engine.DurabilityEngineSpec(
         engine_name="Raftoral",
@@ -200,6 +215,10 @@ class Durability(engine.BaseDurabilityCapability[Any]):
 
     def get_wrapper_model(self, model: Model) -> Model:
         return _EmittingModel(model, self.steps.options.get("stream", True))
+
+    def get_wrapper_toolset(self, toolset: AbstractToolset[Any]) -> AbstractToolset[Any]:
+        gated = toolset.visit_and_replace(lambda one: _ApprovalGate(one, self.steps) if isinstance(one, FunctionToolset) else one)
+        return super().get_wrapper_toolset(gated) or gated
 
     def get_default_conversation_id(self, run_id: str) -> str:
         return engine.conversation_id_from_run_id(run_id)
@@ -243,5 +262,5 @@ class Durability(engine.BaseDurabilityCapability[Any]):
     async def handle_deferred_tool_calls(self, ctx: RunContext[Any], *, requests: DeferredToolRequests) -> DeferredToolResults | None:
         if not (calls := requests.approvals):
             return None
-        decisions = await self.steps.approvals([(call.tool_name, self.parsing.arguments(call)) for call in calls])
+        decisions = await self.steps.approvals([(call.tool_call_id, call.tool_name, self.parsing.arguments(call)) for call in calls])
         return requests.build_results(approvals={call.tool_call_id: one for call, one in zip(calls, decisions, strict=True)})

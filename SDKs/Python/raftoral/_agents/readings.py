@@ -44,6 +44,8 @@ class Parser(NamedTuple):
     as_arguments: Callable[[dict[str, Any]], dict[str, Any]] = dict
     # From the names of the recorded values, makes the input with which this code gives each newer parameter its default.
     rewritten: Callable[[Collection[str]], Any] | None = None
+    # Whether each call of the tool needs approval, whatever its arguments.
+    needs_approval: bool = False
 
 
 class _FormerRead:
@@ -146,6 +148,8 @@ def _reading(rules: Rules, parser: Parser) -> Reading | None:
             "remove the drawn default, or the secret, private or excluded part"
         )
     reading: Reading = {"values": stored, "schema": _digest(parser.schema)}
+    if parser.needs_approval:
+        reading["needs_approval"] = True
     for name, one in stored.items():
         if not (parser.is_output or isinstance(one, str)) and (shown := _as_json(own[name])) != json.loads(one[0]):
             reading.setdefault("shown", {})[name] = json.dumps(shown)
@@ -205,6 +209,10 @@ class Values:
         if self.reading:
             raise self.parser.errors[0](self.reading["error"])
         return own
+
+    @property
+    def needs_approval(self) -> bool:
+        return bool(self.reading and self.reading.get("needs_approval"))
 
     def arguments(self) -> dict[str, Any] | None:
         """What an approver sees, or None for an invalid call. No deploy changes it, so it lacks a parameter that was added later."""

@@ -48,6 +48,8 @@ class Decider:
         self.loop = SimpleNamespace(time=lambda: 0)
         self.pace = SimpleNamespace(seconds=lambda _: 0)
         self.runs = Runs(self, 1)
+        # No server could take the report of a failure.
+        self.runs.stalls = SimpleNamespace(takes_report=lambda *_: False)
 
     def __enter__(self):
         return self

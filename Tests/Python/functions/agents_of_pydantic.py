@@ -46,6 +46,7 @@ def pay_with_note(cents: int, note: str = "") -> str:
 
 async def refund_if_approved(run: RunContext[Basket], cents: int) -> str:
     if not run.tool_call_approved:
+        record(f"checked {cents}")
         raise ApprovalRequired
     return await refund(cents)
 

@@ -326,6 +326,15 @@ def test_the_step_of_a_tool_that_asks_for_approval_is_replayed(site):
     assert "refunded 5" not in site.effects(run)
 
 
+def test_a_tool_that_asks_for_approval_runs_again_with_its_key(site):
+    only(site, framework="pydantic")
+    run = site.start("ask", script([call("refund", cents=5)]), {"agent": "by_tool"})
+    run.signal(approval_id(site, run, 5), True)
+    result(run)
+    keys = {entry["what"]: entry["key"] for entry in site.ledger(run)}
+    assert keys["checked 5"] == keys["refunded 5"]
+
+
 @pytest.mark.parametrize("depth", [1, *variants(2)])
 @pytest.mark.parametrize("approved", [[5, 6], *variants([5], [6])], ids=str)
 def test_parallel_inner_agents_with_equal_ids_act_on_their_own_approvals(site, model, approved, depth):

@@ -80,6 +80,8 @@ class AgentRun:
         self.marked_ids: set[str] = set()
         # The calls that have reached their tools. One that asks for approval by itself must be reached in a replay, too.
         self.entered_ids: set[str] = set()
+        # By the id of a call: the step in which its tool has asked for approval. The tool's second run has that step's key.
+        self.asking_step_ids: dict[str | None, str] = {}
         # Whether the calling code belongs to another agent, which runs within one of this one's steps.
         self.is_nested: Callable[[], bool] = lambda: False
         # The context variables for steps, if they must not see those of the framework.
@@ -149,12 +151,12 @@ class AgentRun:
 
     async def step(
         self, name: str, work: Callable[[Any], Awaitable[Any]], *, dependencies: Any = None, hint: Any = Any,
-        arguments: dict[str, Any] | None = None, prefix: str = "", options: CallOptions | None = None,
+        arguments: dict[str, Any] | None = None, prefix: str = "", options: CallOptions | None = None, key_step_id: str | None = None,
     ) -> Any:  # fmt: skip
         """Records `work(dependencies)`. The body has the name and the arguments of the tool, for the mocks of tests."""
 
         async def body(**_: object) -> Any:
-            current.set(AgentAttempt(self.has_certain_name, self.is_nested))
+            current.set(AgentAttempt(self.has_certain_name, self.is_nested, key_step_id))
             given = Dependencies(dependencies)
             result = await work(given.value)
             if path := given.change():

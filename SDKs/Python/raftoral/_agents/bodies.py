@@ -13,9 +13,9 @@ CUT_STREAM = "the model's stream has ended before its response was complete. If 
 class AgentAttempt(Attempt):
     """The framework's tasks say nothing about whether a key is safe. The name of the agent's run does."""
 
-    def __init__(self, has_certain_name: bool, is_nested: Callable[[], bool]) -> None:
+    def __init__(self, has_certain_name: bool, is_nested: Callable[[], bool], key_step_id: str | None) -> None:
         super().__init__(attempt()._execution)
-        self._has_certain_name, self._is_nested = has_certain_name, is_nested
+        self._has_certain_name, self._is_nested, self._key_step_id = has_certain_name, is_nested, key_step_id
 
     @property
     def key(self) -> str:
@@ -30,7 +30,7 @@ class AgentAttempt(Attempt):
                 f"{step.id} has no safe key for the tools of the agent that runs within it, which would all share one: "
                 "list the outer tool in the option in_function, and run the inner agent by durable(ctx, agent)"
             )
-        return step.run.key(step.id)
+        return step.run.key(self._key_step_id or step.id)
 
 
 def as_async(function: Callable[..., Any]) -> Callable[..., Any]:

@@ -145,8 +145,12 @@ class _Operation:
             given = dataclasses.replace(params, ctx=ctx, tool=_in_worker_thread(params.tool), tool_args=copy.deepcopy(params.tool_args))
             if isinstance(outcome := await self.outcome(given), Unstorable):
                 return outcome
-            if ctx.usage != former:
-                return {_OUTCOME: outcome, "usage": engine.JSON_CODEC.dump(RunUsage, ctx.usage - former)}
+            notes: dict[str, Any] = {"usage": engine.JSON_CODEC.dump(RunUsage, ctx.usage - former)} if ctx.usage != former else {}
+            if outcome.get("kind") == "approval_required" and not prefix:
+                # This attempt or an earlier one may have acted.
+                notes["step"] = first_id or attempt()._execution.step.id
+            if notes:
+                return {_OUTCOME: outcome} | notes
             result = outcome.get("result")
             is_plain = outcome == {"kind": "tool_return", "result": result} and not (isinstance(result, dict) and _OUTCOME in result)
             return result if is_plain else {_OUTCOME: outcome}
@@ -154,9 +158,14 @@ class _Operation:
         # Validated arguments would change with a new default of the tool.
         call = params.ctx._tool_call
         arguments = parsed(call.args if call else params.tool_args)
-        stored = await self.steps.step(params.name, work, dependencies=params.ctx.deps, arguments=arguments, prefix=prefix)
+        first_id = None if prefix else self.steps.asking_step_ids.get(params.ctx.tool_call_id)
+        stored = await self.steps.step(
+            params.name, work, dependencies=params.ctx.deps, arguments=arguments, prefix=prefix, key_step_id=first_id
+        )
         if not (isinstance(stored, dict) and _OUTCOME in stored):
             return {"kind": "tool_return", "result": stored}
+        if "step" in stored:
+            self.steps.asking_step_ids[params.ctx.tool_call_id] = stored["step"]
         if "usage" in stored:
             params.ctx.usage.incr(engine.JSON_CODEC.load(RunUsage, stored["usage"]))
         return stored[_OUTCOME]

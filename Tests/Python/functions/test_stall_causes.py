@@ -21,8 +21,8 @@ def test_a_worker_reports_its_failure_once_also_after_those_of_other_workers(pro
         assert other.describe(workflow_id=run.id).pending_workflow_task.attempt < 10
 
 
-def test_beyond_its_limit_a_worker_reports_only_first_attempts():
+def test_beyond_its_limit_a_worker_reports_only_first_attempts_until_it_forgets():
     table = stalls.Stalls()
-    assert all(table.takes_report(str(number), 2) for number in range(stalls.STALLED_RUN_COUNT_MAX))
-    assert [table.takes_report(run_id, attempt) for run_id in ("0", "further") for attempt in (1, 2)] == [True, False] * 2
-    assert len(table.run_ids) == stalls.STALLED_RUN_COUNT_MAX
+    assert all(table.takes_report(str(number), 2, 0) for number in range(stalls.STALLED_RUN_COUNT_MAX))
+    assert [table.takes_report(run_id, attempt, 1) for run_id in ("0", "further") for attempt in (1, 2)] == [True, False] * 2
+    assert [table.takes_report(run_id, 2, stalls.STALL_MEMORY_SECONDS) for run_id in ("0", "further") * 2] == [True, True, False, False]

@@ -185,7 +185,7 @@ class WorkflowTask(Decisions):
         self.accept(answer.activity_tasks[:], answer.reset_history_event_id or self.started_id)
 
     def fail(self, error: BaseException) -> None:
-        if self.runs.stalls.takes_report(self.run_id, self.task.attempt):
+        if self.runs.stalls.takes_report(self.run_id, self.task.attempt, time.monotonic()):
             report = pb.RespondWorkflowTaskFailedRequest(
                 task_token=self.task.task_token, identity=self.worker.client.identity, failure=new_failure(error),
                 cause=pb.WORKFLOW_TASK_FAILED_CAUSE_WORKFLOW_WORKER_UNHANDLED_FAILURE,

@@ -1,18 +1,24 @@
 // Decides which failures of workflow tasks the server hears of.
 
 // The runs whose failures a worker remembers. Of further runs, it reports only first attempts.
-const STALLED_RUN_COUNT_MAX = 10_000;
+export const STALLED_RUN_COUNT_MAX = 10_000;
+// After this long, a run makes room for another one.
+export const STALL_MEMORY_MILLISECONDS = 3_600_000;
 
 /**
  * The server repeats a failed task at once, so later attempts are left to time out, which paces them.
- * Each worker still reports one of them: diagnosis shows the last report, and a deploy may have changed the cause.
+ * Each worker still reports one of them an hour: diagnosis shows the last report, and a deploy may have changed the cause.
  */
 export class Stalls {
-  private readonly runIds = new Set<string>();
+  private readonly reportTimes = new Map<string, number>();
 
-  takesReport(runId: string, attempt: number): boolean {
-    if (this.runIds.has(runId) || this.runIds.size >= STALLED_RUN_COUNT_MAX) return attempt <= 1;
-    this.runIds.add(runId);
+  takesReport(runId: string, attempt: number, now: number): boolean {
+    for (const [oldest, time] of this.reportTimes) {
+      if (now - time < STALL_MEMORY_MILLISECONDS) break;
+      this.reportTimes.delete(oldest);
+    }
+    if (this.reportTimes.has(runId) || this.reportTimes.size >= STALLED_RUN_COUNT_MAX) return attempt <= 1;
+    this.reportTimes.set(runId, now);
     return true;
   }
 }

@@ -212,7 +212,7 @@ export class Turn {
     const { NON_DETERMINISTIC_ERROR, WORKFLOW_WORKER_UNHANDLED_FAILURE } = api.WorkflowTaskFailedCause;
     const cause = error instanceof Mismatch ? NON_DETERMINISTIC_ERROR : WORKFLOW_WORKER_UNHANDLED_FAILURE;
     const request = { taskToken: this.task.taskToken, cause, failure: newFailure(error) };
-    if (this.runs.stalls.takesReport(this.runId, this.task.attempt))
+    if (this.runs.stalls.takesReport(this.runId, this.task.attempt, performance.now()))
       this.worker.client.ask("RespondWorkflowTaskFailed", request).catch(ignore);
     this.worker.report(this.entry.run.workflowId, error);
   }

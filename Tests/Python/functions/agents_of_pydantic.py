@@ -51,6 +51,11 @@ async def refund_if_approved(run: RunContext[Basket], cents: int) -> str:
     return await refund(cents)
 
 
+async def refund_and_lose_the_response(cents: int) -> str:
+    await refund(cents)
+    raise ConnectionError("the response is lost")
+
+
 def greet(run: RunContext[Basket]) -> str:
     return record("Greet Ada.")
 
@@ -86,6 +91,7 @@ AGENTS["never"] = Agent(model, tools=[refund])
 AGENTS["lenient"] = Agent(model, toolsets=[FunctionToolset([refund], id="refunds").approval_required(lambda *_: False)])
 AGENTS["swapped"] = Agent(model, tools=[Tool(pay, requires_approval=True), refund])
 AGENTS["by_tool"] = Agent(model, tools=[Tool(refund_if_approved, name="refund")])
+AGENTS["unanswered"] = Agent(model, tools=[Tool(refund_and_lose_the_response, name="refund")])
 AGENTS["listing"] = Agent(model, output_type=PromptedOutput([list[Ticket], Receipt]))
 
 

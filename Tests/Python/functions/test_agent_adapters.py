@@ -177,7 +177,7 @@ def test_errors_of_tools_are_retried_or_told_to_the_model(site):
 def test_an_operator_completes_a_tool_with_its_plain_result(site):
     run = ask(site, [call("flaky")], tool_options={"flaky": {"attempts": 1, "on_max_attempts": "pause"}})
     await_pause(site, run, "ConnectionError")
-    run.complete_step(next(one.pause for one in run.describe().steps if one.pause), "by phone")
+    run.complete_step(pause_of(run), "by phone")
     assert result(run) == "by phone" and site.effects(run) == ["tried"]
 
 
@@ -333,6 +333,45 @@ def test_a_tool_that_asks_for_approval_runs_again_with_its_key(site):
     result(run)
     keys = {entry["what"]: entry["key"] for entry in site.ledger(run)}
     assert keys["checked 5"] == keys["refunded 5"]
+
+
+def ask_after_an_effect(site, way):
+    """The first attempt acts. The step runs again after a deploy, and then asks for approval."""
+    only(site, framework="pydantic", cache=0)
+    run = ask(site, [REFUND], agent="unanswered", tool_options={"refund": {"attempts": 1, "on_max_attempts": "pause"}})
+    await_pause(site, run, "ConnectionError")
+    deploy(site, run.id, "by_tool")
+    if way == "retry":
+        run.retry_step(pause_of(run), even_if_acted=True)
+    else:
+        # The reset's point lies after the beginning of the step.
+        count = len(site.events(run, "workflow_task_completed"))
+        run.signal("unused")
+        site.await_events(run, "workflow_task_completed", count + 1)
+        site.command("workflow", "reset", run.id, "--to", "last-task", "--allow-repeats", "--yes")
+    return run, approval_id(site, run)
+
+
+def pause_of(run):
+    return next(one.pause for one in run.describe().steps if one.pause)
+
+
+@pytest.mark.parametrize("way, has_acted", [("retry", True), *(pytest.param(*one, marks=pytest.mark.variant) for one in [("retry", False), ("reset", True)])])
+def test_a_denial_hides_no_earlier_attempt(site, way, has_acted):
+    run, name = ask_after_an_effect(site, way)
+    run.signal(name, False)
+    assert keys(site, run, "refunded")[0] in await_pause(site, run, "ToolInDoubt")
+    assert run.id in site.command("step", "list", "--query", "WaitReason = 'StepInDoubt'")
+    run.complete_step(pause_of(run), has_acted)
+    answer = result(run)
+    assert "denied" in answer and ("already executed" in answer) == has_acted and site.effects(run).count("refunded 5") == 1
+
+
+@pytest.mark.variant
+def test_an_approval_after_an_earlier_attempt_needs_no_operator(site):
+    run, name = ask_after_an_effect(site, "retry")
+    run.signal(name, True)
+    assert result(run) == "refunded 5" and len(set(keys(site, run, "refunded"))) == 1
 
 
 @pytest.mark.parametrize("depth", [1, *variants(2)])

@@ -29,6 +29,10 @@ _APPROVAL_PIN = "raftoral/approval "
 _outer_call = contextvars.ContextVar("outer_call", default=("", True))
 
 
+class ToolInDoubt(Exception):
+    """Pauses the step that asks an operator whether a denied call has acted."""
+
+
 def name_of(function: Any) -> str:
     return str(getattr(getattr(function, "func", function), "__name__", type(function).__name__))
 
@@ -82,6 +86,8 @@ class AgentRun:
         self.entered_ids: set[str] = set()
         # By the id of a call: the step in which its tool has asked for approval. The tool's second run has that step's key.
         self.asking_step_ids: dict[str | None, str] = {}
+        # Those of these calls whose step had earlier attempts.
+        self.repeated_ids: set[str | None] = set()
         # Whether the calling code belongs to another agent, which runs within one of this one's steps.
         self.is_nested: Callable[[], bool] = lambda: False
         # The context variables for steps, if they must not see those of the framework.
@@ -207,6 +213,19 @@ class AgentRun:
         await self.pin_approvals([call_id for call_id, _, arguments in calls if arguments is not None])
         self.check_running()
         return list(await asyncio.gather(*(self.begin(decide(name, arguments)) for _, name, arguments in calls)))
+
+    async def has_acted(self, call_id: str, name: str) -> bool:
+        """For a denied call. An earlier attempt may have run without asking, as before a deploy. Only an operator can find that out."""
+        if call_id not in self.repeated_ids:
+            return False
+
+        async def ask(_: object) -> bool:
+            raise ToolInDoubt(
+                f"the call of {name} is denied, but an attempt may have acted before the tool asked for approval. Look for an effect "
+                f"with the key {self.run.key(self.asking_step_ids[call_id])}, and complete this step with true if there is one, else false"
+            )
+
+        return await self.step(f"has {name} acted", ask, hint=bool, options={"attempts": 1, "on_max_attempts": "pause"}) is not False
 
     def begin(self, coroutine: Any) -> asyncio.Task[Any]:
         task = asyncio.create_task(coroutine)

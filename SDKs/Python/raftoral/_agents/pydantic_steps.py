@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
 from typing import Any
 
-from pydantic_ai import ApprovalRequired, DeferredToolRequests, DeferredToolResults, RunContext
+from pydantic_ai import ApprovalRequired, DeferredToolRequests, DeferredToolResults, RunContext, ToolDenied
 from pydantic_ai import durable_exec as engine
 from pydantic_ai.messages import (
     ModelMessage,
@@ -35,6 +35,7 @@ from .pydantic_parsers import Parsing
 
 # A tool's result is stored as it is, so that an operator or a mock can supply it. Other outcomes stand under this key.
 _OUTCOME = "raftoral/outcome"
+_LATE_DENIAL = "The tool call was denied, but an earlier attempt had already executed it."
 
 
 def _is_cut(stream: object, response: ModelResponse) -> bool:
@@ -148,7 +149,7 @@ class _Operation:
             notes: dict[str, Any] = {"usage": engine.JSON_CODEC.dump(RunUsage, ctx.usage - former)} if ctx.usage != former else {}
             if outcome.get("kind") == "approval_required" and not prefix:
                 # This attempt or an earlier one may have acted.
-                notes["step"] = first_id or attempt()._execution.step.id
+                notes |= {"step": first_id or attempt()._execution.step.id, "attempt": attempt().number}
             if notes:
                 return {_OUTCOME: outcome} | notes
             result = outcome.get("result")
@@ -159,6 +160,7 @@ class _Operation:
         call = params.ctx._tool_call
         arguments = parsed(call.args if call else params.tool_args)
         first_id = None if prefix else self.steps.asking_step_ids.get(params.ctx.tool_call_id)
+        reset_count = self.steps.run.reset_count
         stored = await self.steps.step(
             params.name, work, dependencies=params.ctx.deps, arguments=arguments, prefix=prefix, key_step_id=first_id
         )
@@ -166,6 +168,8 @@ class _Operation:
             return {"kind": "tool_return", "result": stored}
         if "step" in stored:
             self.steps.asking_step_ids[params.ctx.tool_call_id] = stored["step"]
+            if stored.get("attempt") != 1 or self.steps.run.reset_count != reset_count:
+                self.steps.repeated_ids.add(params.ctx.tool_call_id)
         if "usage" in stored:
             params.ctx.usage.incr(engine.JSON_CODEC.load(RunUsage, stored["usage"]))
         return stored[_OUTCOME]
@@ -272,4 +276,8 @@ class Durability(engine.BaseDurabilityCapability[Any]):
         if not (calls := requests.approvals):
             return None
         decisions = await self.steps.approvals([(call.tool_call_id, call.tool_name, self.parsing.arguments(call)) for call in calls])
-        return requests.build_results(approvals={call.tool_call_id: one for call, one in zip(calls, decisions, strict=True)})
+        approvals: dict[str, bool | ToolDenied] = {}
+        for call, is_approved in zip(calls, decisions, strict=True):
+            is_too_late = not is_approved and await self.steps.has_acted(call.tool_call_id, call.tool_name)
+            approvals[call.tool_call_id] = ToolDenied(_LATE_DENIAL) if is_too_late else is_approved
+        return requests.build_results(approvals=approvals)

@@ -31,6 +31,8 @@ _SEEN_MARKER = "raftoral/seen"
 _SCHEDULED = pb.EVENT_TYPE_WORKFLOW_TASK_SCHEDULED
 _STARTED = pb.EVENT_TYPE_WORKFLOW_TASK_STARTED
 _COMPLETED = pb.EVENT_TYPE_WORKFLOW_TASK_COMPLETED
+_FAILED = pb.EVENT_TYPE_WORKFLOW_TASK_FAILED
+_RESET = pb.WORKFLOW_TASK_FAILED_CAUSE_RESET_WORKFLOW
 _ACCEPTED = pb.EVENT_TYPE_WORKFLOW_EXECUTION_UPDATE_ACCEPTED
 _SIGNALED = pb.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED
 _OPERATIONS = {
@@ -79,6 +81,8 @@ def _feed(run: Run, events: Sequence[pb.HistoryEvent]) -> None:
             event_id = first_id + index
             if kind != _SCHEDULED and kind != _STARTED:
                 run.read_id = event_id
+                if kind == _FAILED and events[index].workflow_task_failed_event_attributes.cause == _RESET:
+                    run.reset_count += 1
             if known := HANDLERS.get(kind):
                 run.is_replaying = index < decided_count or kind == _ACCEPTED
                 run.woken_by, run.last_action = event_id, ""

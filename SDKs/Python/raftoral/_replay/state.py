@@ -76,6 +76,8 @@ class RunState(RunLoop):
     # The id of the event, or the update, that has woken the code, and what the code has last begun or taken since then.
     woken_by: int | str = 0
     last_action = ""
+    # The resets and repairs in the history so far. Each restarts the attempt numbers of the open steps.
+    reset_count = 0
 
     def __init__(self, host: Host, workflow_id: str) -> None:
         super().__init__(workflow_id)

@@ -3,6 +3,7 @@
 import asyncio
 import collections
 import itertools
+import json
 import shutil
 import signal
 import time
@@ -124,6 +125,21 @@ class Cluster:
                 await asyncio.to_thread(self.complete_restore)
             else:
                 await asyncio.to_thread(fault, place)
+
+    def fail_lost_attempts(self):
+        """A restore leaves these to an operator. Any other pause stays, so that its story fails. During a fault, a command may fail."""
+        address = ("--address", ",".join(node.address for node in self.nodes))
+        code, out, _ = self.processes.run("step", "list", "--output", "json", *address)
+        for step in json.loads(out).get("steps", []) if code == 0 else []:
+            if step["name"] == "once" and "time went back" in step["failureMessage"]:
+                if self.processes.run("step", "fail", step["workflowID"], "--pause", step["pauseID"], *address)[0] == 0:
+                    print("an operator has failed the lost attempt of", step["workflowID"])
+
+    async def keep_answering(self):
+        while True:
+            await asyncio.sleep(5)
+            if self.restore_count:
+                await asyncio.to_thread(self.fail_lost_attempts)
 
     # Eviction
 

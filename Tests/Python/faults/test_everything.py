@@ -111,8 +111,10 @@ def check_stores(processes, nodes):
 async def experiment(cluster, workers):
     calls = Calls(cluster.nodes, cluster.chance)
     await set_up(cluster, calls, workers)
+    operator = asyncio.create_task(cluster.keep_answering())
     await tell_stories(cluster, calls)
     await check_that_no_run_is_left(calls)
+    assert operator.cancel(), operator.exception()
     assert workers.single_attempts and [key for key, count in workers.single_attempts.items() if count > 1] == []
     await calls.call("UpdateNamespace", namespace="far", config={"workflow_execution_retention_ttl": span(1)})
     await check_that_counts_equal_lists(calls)

@@ -15,6 +15,8 @@ package struct Expectation {
         self.subject = subject
     }
 
+    // Inlined, this crashes the optimizer of Swift 6.3.1 in the build of `make simulate`.
+    @inline(never)
     package func that(_ holds: Bool, else problem: @autoclosure () -> String) {
         if !holds { auditor.report(rule, of: workflowID, "\(subject()) \(problem())") }
     }

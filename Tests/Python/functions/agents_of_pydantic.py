@@ -3,9 +3,9 @@
 import asyncio
 import contextlib
 
-from pydantic_ai import Agent, ModelRetry, PromptedOutput, RunContext, Tool, ToolOutput, UsageLimitExceeded, UsageLimits
+from pydantic_ai import Agent, DeferredToolRequests, ModelRetry, PromptedOutput, RunContext, Tool, ToolOutput, UsageLimitExceeded, UsageLimits
 from pydantic_ai.capabilities import Hooks
-from pydantic_ai.exceptions import ApprovalRequired
+from pydantic_ai.exceptions import ApprovalRequired, CallDeferred
 from pydantic_ai.toolsets import FunctionToolset
 from raftoral.pydantic_ai import durable
 
@@ -56,6 +56,14 @@ async def refund_and_lose_the_response(cents: int) -> str:
     raise ConnectionError("the response is lost")
 
 
+def always_ask(cents: int) -> str:
+    raise ApprovalRequired
+
+
+def defer(cents: int) -> str:
+    raise CallDeferred
+
+
 def greet(run: RunContext[Basket]) -> str:
     return record("Greet Ada.")
 
@@ -92,6 +100,9 @@ AGENTS["lenient"] = Agent(model, toolsets=[FunctionToolset([refund], id="refunds
 AGENTS["swapped"] = Agent(model, tools=[Tool(pay, requires_approval=True), refund])
 AGENTS["by_tool"] = Agent(model, tools=[Tool(refund_if_approved, name="refund")])
 AGENTS["unanswered"] = Agent(model, tools=[Tool(refund_and_lose_the_response, name="refund")])
+for one in always_ask, defer:
+    AGENTS[one.__name__] = Agent(model, tools=[Tool(one, name="refund")])
+AGENTS["external"] = Agent(model, tools=[Tool(defer, name="refund")], output_type=[str, DeferredToolRequests])
 AGENTS["listing"] = Agent(model, output_type=PromptedOutput([list[Ticket], Receipt]))
 
 

@@ -362,9 +362,12 @@ def test_a_denial_hides_no_earlier_attempt(site, way, has_acted):
     run.signal(name, False)
     assert keys(site, run, "refunded")[0] in await_pause(site, run, "ToolInDoubt")
     assert run.id in site.command("step", "list", "--query", "WaitReason = 'StepInDoubt'")
-    run.complete_step(pause_of(run), has_acted)
+    if has_acted:
+        run.complete_step(pause_of(run), "receipt-81")
+    else:
+        run.fail_step(pause_of(run), even_if_acted=True)
     answer = result(run)
-    assert "denied" in answer and ("already executed" in answer) == has_acted and site.effects(run).count("refunded 5") == 1
+    assert "denied" in answer and ("receipt-81" in answer) == has_acted and site.effects(run).count("refunded 5") == 1
 
 
 @pytest.mark.variant
@@ -372,6 +375,24 @@ def test_an_approval_after_an_earlier_attempt_needs_no_operator(site):
     run, name = ask_after_an_effect(site, "retry")
     run.signal(name, True)
     assert result(run) == "refunded 5" and len(set(keys(site, run, "refunded"))) == 1
+
+
+@pytest.mark.parametrize("agent", ["always_ask", *variants("defer")])
+def test_a_deploy_mends_a_tool_whose_deferral_nothing_can_take(site, agent):
+    only(site, framework="pydantic", cache=0)
+    run = ask(site, [REFUND], agent=agent)
+    if agent == "always_ask":
+        run.signal(approval_id(site, run), True)
+    assert "refund has raised" in await_pause(site, run, "UnstorableResult")
+    deploy(site, run.id, "never")
+    run.retry_step(pause_of(run), even_if_acted=True)
+    assert result(run) == "refunded 5" and site.effects(run).count("refunded 5") == 1
+
+
+@pytest.mark.variant
+def test_a_deferred_call_can_be_the_output(site):
+    only(site, framework="pydantic")
+    assert "refund" in str(result(ask(site, [REFUND], agent="external")))
 
 
 @pytest.mark.parametrize("depth", [1, *variants(2)])

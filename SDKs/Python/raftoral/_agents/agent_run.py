@@ -9,7 +9,7 @@ import json
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 
-from .._errors import Failed, Unstorable
+from .._errors import Failed, StepFailed, Unstorable
 from .._replay.context import Context
 from .._replay.loop import current_task
 from .._replay.options import CallOptions, step_id
@@ -214,18 +214,21 @@ class AgentRun:
         self.check_running()
         return list(await asyncio.gather(*(self.begin(decide(name, arguments)) for _, name, arguments in calls)))
 
-    async def has_acted(self, call_id: str, name: str) -> bool:
+    async def earlier_result(self, call_id: str, name: str) -> tuple[object] | tuple[()]:
         """For a denied call. An earlier attempt may have run without asking, as before a deploy. Only an operator can find that out."""
         if call_id not in self.repeated_ids:
-            return False
+            return ()
 
-        async def ask(_: object) -> bool:
+        async def ask(_: object) -> None:
             raise ToolInDoubt(
-                f"the call of {name} is denied, but an attempt may have acted before the tool asked for approval. Look for an effect "
-                f"with the key {self.run.key(self.asking_step_ids[call_id])}, and complete this step with true if there is one, else false"
+                f"complete this step if {name} has acted with the key {self.run.key(self.asking_step_ids[call_id])}, else fail it: "
+                "the call is denied, but the tool asked for approval only after an earlier attempt"
             )
 
-        return await self.step(f"has {name} acted", ask, hint=bool, options={"attempts": 1, "on_max_attempts": "pause"}) is not False
+        try:
+            return (await self.step(f"has {name} acted", ask, options={"attempts": 1, "on_max_attempts": "pause"}),)
+        except StepFailed:
+            return ()
 
     def begin(self, coroutine: Any) -> asyncio.Task[Any]:
         task = asyncio.create_task(coroutine)

@@ -2,6 +2,7 @@
 
 import copy
 import dataclasses
+import json
 from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
 from typing import Any
@@ -35,7 +36,7 @@ from .pydantic_parsers import Parsing
 
 # A tool's result is stored as it is, so that an operator or a mock can supply it. Other outcomes stand under this key.
 _OUTCOME = "raftoral/outcome"
-_LATE_DENIAL = "The tool call was denied, but an earlier attempt had already executed it."
+_LATE_DENIAL = "The tool call was denied, but an earlier attempt had already executed it. Its result: "
 
 
 def _is_cut(stream: object, response: ModelResponse) -> bool:
@@ -138,6 +139,14 @@ class _Operation:
         ctx.tool_manager.tools = self.parsing.follow(kept, stored, response, ctx)
         return response
 
+    def mistake(self, kind: str | None, ctx: RunContext[Any]) -> str | None:
+        """A deferral that nothing can take. Once recorded, it would stall the run whatever is deployed."""
+        if kind == "approval_required" and ctx.tool_call_approved:
+            return "ApprovalRequired although its call is approved: raise it only if not ctx.tool_call_approved"
+        if kind == "call_deferred" and not self.parsing.output_schema().allows_deferred_tools:
+            return "CallDeferred, but DeferredToolRequests is not among the agent's output types: return a result instead"
+        return None
+
     async def call_tool(self, params: engine.ToolsetCallToolParams, prefix: str) -> Any:
         async def work(deps: Any) -> Any:
             # An agent within the tool may add to the usage.
@@ -146,6 +155,8 @@ class _Operation:
             given = dataclasses.replace(params, ctx=ctx, tool=_in_worker_thread(params.tool), tool_args=copy.deepcopy(params.tool_args))
             if isinstance(outcome := await self.outcome(given), Unstorable):
                 return outcome
+            if mistake := self.mistake(outcome.get("kind"), ctx):
+                return Unstorable(f"{params.name} has raised {mistake}. Deploy that, and retry the step")
             notes: dict[str, Any] = {"usage": engine.JSON_CODEC.dump(RunUsage, ctx.usage - former)} if ctx.usage != former else {}
             if outcome.get("kind") == "approval_required" and not prefix:
                 # This attempt or an earlier one may have acted.
@@ -278,6 +289,6 @@ class Durability(engine.BaseDurabilityCapability[Any]):
         decisions = await self.steps.approvals([(call.tool_call_id, call.tool_name, self.parsing.arguments(call)) for call in calls])
         approvals: dict[str, bool | ToolDenied] = {}
         for call, is_approved in zip(calls, decisions, strict=True):
-            is_too_late = not is_approved and await self.steps.has_acted(call.tool_call_id, call.tool_name)
-            approvals[call.tool_call_id] = ToolDenied(_LATE_DENIAL) if is_too_late else is_approved
+            found = () if is_approved else await self.steps.earlier_result(call.tool_call_id, call.tool_name)
+            approvals[call.tool_call_id] = ToolDenied(_LATE_DENIAL + json.dumps(found[0], default=str)) if found else is_approved
         return requests.build_results(approvals=approvals)

@@ -9,7 +9,7 @@ from agents import Agent, GuardrailFunctionOutput, RunContextWrapper, ToolGuardr
 from openai import AsyncOpenAI
 from raftoral.openai_agents import durable
 
-from functions.agent_tools import RELEASES, TOOLS, Basket, Receipt, Ticket, pay, record, refund, reserve, unusual, wire
+from functions.agent_tools import RELEASES, TOOLS, Basket, Receipt, Ticket, hold, pay, record, refund, reserve, unusual, wire
 
 LIMIT, LimitError = {"max_turns": 1}, agents.MaxTurnsExceeded
 LENIENT = {"run_config": agents.RunConfig(tool_not_found_behavior="return_error_to_model")}
@@ -101,7 +101,7 @@ for name, (order_type, ship) in RELEASES.items():
 wiring = function_tool(wire, needs_approval=True)
 AGENTS["unusual"] = Agent("unusual", model="scripted", tools=[function_tool(unusual), function_tool(reserve), wiring])
 for name, policy in {"always": True, "by_policy": is_large, "never": False, "lenient": lambda *_: False}.items():
-    AGENTS[name] = Agent("refunds", model="scripted", tools=[function_tool(pay), function_tool(refund, needs_approval=policy)])
+    AGENTS[name] = Agent("refunds", model="scripted", tools=[*map(function_tool, (pay, hold)), function_tool(refund, needs_approval=policy)])
 AGENTS["swapped"] = Agent("refunds", model="scripted", tools=[function_tool(pay, needs_approval=True), function_tool(refund)])
 AGENTS["listing"] = Agent("listing", model="scripted", output_type=list[Ticket])
 

@@ -9,7 +9,7 @@ from pydantic_ai.exceptions import ApprovalRequired, CallDeferred
 from pydantic_ai.toolsets import FunctionToolset
 from raftoral.pydantic_ai import durable
 
-from functions.agent_tools import RELEASES, TOOLS, Basket, Receipt, Ticket, pay, record, refund, reserve, unusual, wire
+from functions.agent_tools import RELEASES, TOOLS, Basket, Receipt, Ticket, hold, pay, record, refund, reserve, unusual, wire
 
 MODEL = "openai-chat:scripted"
 LIMIT, LimitError = {"usage_limits": UsageLimits(request_limit=1)}, UsageLimitExceeded
@@ -94,9 +94,9 @@ for name, (order_type, ship) in RELEASES.items():
     AGENTS[name] = Agent(model, tools=[Tool(ship, name="ship", requires_approval=True)], output_type=order_type)
 AGENTS["unusual"] = Agent(model, tools=[unusual, reserve, Tool(wire, requires_approval=True)])
 AGENTS["always"] = AGENTS["usual"]
-AGENTS["by_policy"] = Agent(model, toolsets=[FunctionToolset([refund], id="refunds").approval_required()])
-AGENTS["never"] = Agent(model, tools=[refund])
-AGENTS["lenient"] = Agent(model, toolsets=[FunctionToolset([refund], id="refunds").approval_required(lambda *_: False)])
+AGENTS["by_policy"] = Agent(model, tools=[hold], toolsets=[FunctionToolset([refund], id="refunds").approval_required()])
+AGENTS["never"] = Agent(model, tools=[hold, refund])
+AGENTS["lenient"] = Agent(model, tools=[hold], toolsets=[FunctionToolset([refund], id="refunds").approval_required(lambda *_: False)])
 AGENTS["swapped"] = Agent(model, tools=[Tool(pay, requires_approval=True), refund])
 AGENTS["by_tool"] = Agent(model, tools=[Tool(refund_if_approved, name="refund")])
 AGENTS["unanswered"] = Agent(model, tools=[Tool(refund_and_lose_the_response, name="refund")])

@@ -289,6 +289,19 @@ def test_an_offered_call_gets_its_answer_after_a_deploy_waives_approval(site, ch
     assert site.effects(run)[1:] == ["refunded 5"] * decision
 
 
+@pytest.mark.parametrize("change", ["by_policy lenient", *variants("by_policy never", "by_policy always", "always never", "always lenient")])
+def test_a_call_that_waits_for_other_tools_is_offered_after_a_deploy_waives_approval(site, change):
+    only(site, cache=0)
+    before, after = change.split()
+    entries(site, run := ask(site, [REFUND, call("hold", gate="a")], agent=before), "holding")
+    deploy(site, run.id, after)
+    site.open_gate(f"{run.id}-a")
+    wait_for("an offer or a stall", lambda: any("asked" in one for one in site.effects(run)) or site.events(run, "workflow_task_failed"))
+    assert not site.events(run, "workflow_task_failed")
+    run.signal(approval_id(site, run), False)
+    assert "passed a" in result(run) and "refunded 5" not in site.effects(run)
+
+
 @pytest.mark.variant
 @pytest.mark.parametrize("before", ["always", "by_policy"])
 def test_an_offered_call_stalls_beyond_repair_without_approve(site, before):

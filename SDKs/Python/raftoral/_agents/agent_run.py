@@ -184,12 +184,16 @@ class AgentRun:
         """Whether the history says so. Today's code may add to these calls, but it cannot exempt one."""
         return call_id in self.marked_ids or self.run.pinned(_APPROVAL_PIN + call_id) is not None
 
+    def pin_approval(self, call_id: str) -> None:
+        """A policy runs in the function, so no reading has its verdict. Pin it at once: the call is offered only after the other tools."""
+        if not self.needs_approval(call_id) and call_id not in self.entered_ids:
+            self.run.pin(_APPROVAL_PIN + call_id, values.pack(True).payloads[0])
+
     async def pin_approvals(self, call_ids: Sequence[str]) -> None:
-        """A policy runs in the function, so no reading has its verdict."""
+        """Also for the calls that the framework has chosen without a policy."""
         decided = [one for one in call_ids if one not in self.marked_ids and one not in self.entered_ids]
         for call_id in decided:
-            if not self.needs_approval(call_id):
-                self.run.pin(_APPROVAL_PIN + call_id, values.pack(True).payloads[0])
+            self.pin_approval(call_id)
         if decided:
             # The step ends the workflow task. Otherwise, the repair of a changed `approve` would drop the pins with that task.
             await self.step("require approval", lambda _: asyncio.sleep(0), options={})

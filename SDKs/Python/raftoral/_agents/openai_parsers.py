@@ -188,7 +188,9 @@ class Parsing:
         async def decide(context: Any, written: dict[str, Any], call_id: str) -> bool:
             # A replay asks the policy, too, because it may draw values.
             verdict = self.arguments(call_id) != written or policy(context, written, call_id)
-            return bool(await verdict if inspect.isawaitable(verdict) else verdict) or self.steps.needs_approval(call_id)
+            if await verdict if inspect.isawaitable(verdict) else verdict:
+                self.steps.pin_approval(call_id)
+            return self.steps.needs_approval(call_id)
 
         return decide
 

@@ -270,7 +270,11 @@ class Durability(engine.BaseDurabilityCapability[Any]):
 
     async def wrap_tool_execute(self, ctx: RunContext[Any], *, call: ToolCallPart, **rest: Any) -> Any:
         with self.steps.within_call(call.tool_name, parsed(call.args)):
-            return await super().wrap_tool_execute(ctx, call=call, **rest)
+            try:
+                return await super().wrap_tool_execute(ctx, call=call, **rest)
+            except ApprovalRequired:
+                self.steps.pin_approval(call.tool_call_id)
+                raise
 
     async def wrap_output_process(
         self, ctx: RunContext[Any], *, output_context: Any, output: Any, handler: Callable[[Any], Awaitable[Any]]

@@ -38,6 +38,13 @@ def effect(what: str) -> None:
         raise OSError("the bank answers 503")
 
 
+def time_out(depth: int) -> None:
+    """Has a traceback as long as those of HTTP clients. Python folds only directly repeated frames."""
+    if not depth:
+        raise TimeoutError("the bank is silent")
+    (lambda: time_out(depth - 1))()
+
+
 async def outside(action: str, key: str, options: dict, orders: list):
     """Uses the client of this language."""
     try:
@@ -74,6 +81,8 @@ async def obey(ctx, order):
     match order:
         case ["step", what]:
             return await ctx.options(attempts=1).step(effect, what)
+        case ["time out"]:
+            return await ctx.options(backoff=100).step(time_out, 50)
         case ["sleep", seconds]:
             return await ctx.sleep(seconds)
         case ["receive"]:

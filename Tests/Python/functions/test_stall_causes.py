@@ -21,6 +21,18 @@ def test_a_worker_reports_its_failure_once_also_after_those_of_other_workers(pro
         assert other.describe(workflow_id=run.id).pending_workflow_task.attempt < 10
 
 
+def test_a_long_traceback_hides_no_failure_of_a_retried_step(processes, address):
+    with Bank(processes, address, "python") as bank:
+        bank.worker()
+        run = bank.start("script", [["time out"]])
+
+        def failures():
+            return [one.last_failure for one in bank.player(run).describe(workflow_id=run.id).pending_activities if one.attempt > 1]
+
+        [failure] = wait_for("the first failure", failures)
+        assert failure.message == "the bank is silent" and "raise TimeoutError" in failure.stack_trace
+
+
 def test_beyond_its_limit_a_worker_reports_only_first_attempts_until_it_forgets():
     table = stalls.Stalls()
     assert all(table.takes_report(str(number), 2, 0) for number in range(stalls.STALLED_RUN_COUNT_MAX))

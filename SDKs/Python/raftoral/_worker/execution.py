@@ -156,7 +156,7 @@ class Execution:
         if error is None:
             return await reports.of_result(self.pool.client, self.step, result, self.is_upload_overdue)
         (log.error if isinstance(error, UsageError) else log.warning)("%s has failed", str(self), exc_info=error)
-        return await reports.of_error(self.pool.client, self.step, error, self.is_upload_overdue)
+        return await reports.of_error(self.pool.client, self.step, error, self.is_upload_overdue, self.lease.is_last())
 
     def is_upload_overdue(self) -> bool:
         if self.lease.is_void or self.lease.is_reset:

@@ -37,6 +37,8 @@ BUSY_COUNT_MAX = 30
 # The waits before a codec is asked again. It may depend on a service for its keys.
 CODEC_RETRY_SECONDS = (0.1, 0.5, 2.5)
 RESEND_SECONDS = 0.5
+# While it retries a step, the server names a larger failure only as "Failure exceeds size limit."
+RETRIED_FAILURE_BYTE_COUNT_MAX = 4 << 10
 _METHODS: dict[type[Report], Method[Any, Any]] = {
     Completed: pb.RespondActivityTaskCompleted,
     Failed: pb.RespondActivityTaskFailed,
@@ -146,8 +148,19 @@ async def of_result(client: Client, step: Step, result: object, is_overdue: Call
     return report
 
 
-async def of_error(client: Client, step: Step, error: BaseException, is_overdue: Callable[[], bool]) -> Report:
+def _shorten_tracebacks(failure: pb.Failure) -> None:
+    """Keeps their innermost frames. The worker's log has all."""
+    chain = [failure]
+    while chain[-1].HasField("cause"):
+        chain.append(chain[-1].cause)
+    while failure.ByteSize() > RETRIED_FAILURE_BYTE_COUNT_MAX and (longest := max(chain, key=lambda one: len(one.stack_trace))).stack_trace:
+        longest.stack_trace = "".join(longest.stack_trace.partition("\n  File ")[1:])[1:]
+
+
+async def of_error(client: Client, step: Step, error: BaseException, is_overdue: Callable[[], bool], is_last: bool) -> Report:
     report = Failed(failure=step_failure(step, error, step.run.has_store))
+    if not (is_last or report.failure.application_failure_info.non_retryable):
+        _shorten_tracebacks(report.failure)
     try:
         if client.settings.codec or client.settings.store:
             await _encode(client, step, report, is_overdue)

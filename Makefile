@@ -23,7 +23,7 @@ SWIFT_BUILD = scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$
 # Only the simulator needs the hooks of injected bugs.
 PROGRAM_BUILD = $(SWIFT_BUILD) $(if $(filter raftoral-sim debug,$(PRODUCT) $(CONFIGURATION)),,-Xswiftc -DWITHOUT_INJECTED_BUGS)
 # Whole seeds are code of all modules at once: what one module inlines from another counts. DEBUG keeps the coverage marks.
-SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator -Xswiftc -DDEBUG \
+SIMULATOR_BUILD = RAFTORAL_SIMULATE=1 $(SWIFT_BUILD) --scratch-path .build/simulator -Xswiftc -DDEBUG \
 	$(if $(filter release,$(CONFIGURATION)),-Xswiftc -cross-module-optimization)
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 SWIFT_SOURCES = Sources Tests Examples Benchmarks/EchoServer Benchmarks/RaftBench Package.swift

@@ -270,6 +270,11 @@ if Context.environment["RAFTORAL_OPTIMIZE"] != nil {
     }
 }
 
+// `make simulate` only: Swift 6.3.1 crashes when it optimizes the simulator's async functions, and seeds spend little time there.
+if Context.environment["RAFTORAL_SIMULATE"] != nil {
+    package.targets.first { $0.name == targetName("Simulator") }?.swiftSettings? += [.unsafeFlags(["-Onone"])]
+}
+
 // `make fuzz` only: libFuzzer brings its own `main`, so that nothing else can be built with it.
 if Context.environment["RAFTORAL_FUZZ"] != nil {
     let fuzzer = program("raftoral-fuzz", "Tests/Fuzz", "Legacy Features StorageTesting Web Simulator ObjectStores")

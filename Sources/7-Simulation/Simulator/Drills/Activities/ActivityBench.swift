@@ -89,8 +89,6 @@ final class ActivityBench {
         return .init(milliseconds: end.milliseconds - begin.milliseconds)
     }
 
-    // Specialized for a closure, this crashes LLVM in Swift 6.3.1.
-    @inline(never) @_optimize(none)
     func matchPages<Item: Equatable>(
         _ subject: String, are predicted: [Item],
         _ read: (_ size: Int32, _ token: [UInt8]) async throws -> ([Item], [UInt8])

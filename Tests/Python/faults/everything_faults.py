@@ -131,9 +131,9 @@ class Cluster:
         address = ("--address", ",".join(node.address for node in self.nodes))
         code, out, _ = self.processes.run("step", "list", "--output", "json", *address)
         for step in json.loads(out).get("steps", []) if code == 0 else []:
-            if step["name"] == "once" and "time went back" in step["failureMessage"]:
-                if self.processes.run("step", "fail", step["workflowID"], "--pause", step["pauseID"], *address)[0] == 0:
-                    print("an operator has failed the lost attempt of", step["workflowID"])
+            is_lost = step["name"] == "once" and "time went back" in step["failureMessage"]
+            if is_lost and self.processes.run("step", "fail", step["workflowID"], "--pause", step["pauseID"], *address)[0] == 0:
+                print("an operator has failed the lost attempt of", step["workflowID"])
 
     async def keep_answering(self):
         while True:

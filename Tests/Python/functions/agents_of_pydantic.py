@@ -3,7 +3,17 @@
 import asyncio
 import contextlib
 
-from pydantic_ai import Agent, DeferredToolRequests, ModelRetry, PromptedOutput, RunContext, Tool, ToolOutput, UsageLimitExceeded, UsageLimits
+from pydantic_ai import (
+    Agent,
+    DeferredToolRequests,
+    ModelRetry,
+    PromptedOutput,
+    RunContext,
+    Tool,
+    ToolOutput,
+    UsageLimitExceeded,
+    UsageLimits,
+)
 from pydantic_ai.capabilities import Hooks
 from pydantic_ai.exceptions import ApprovalRequired, CallDeferred
 from pydantic_ai.toolsets import FunctionToolset

@@ -42,7 +42,11 @@ def time_out(depth: int) -> None:
     """Has a traceback as long as those of HTTP clients. Python folds only directly repeated frames."""
     if not depth:
         raise TimeoutError("the bank is silent")
-    (lambda: time_out(depth - 1))()
+    send_request(depth - 1)
+
+
+def send_request(depth: int) -> None:
+    time_out(depth)
 
 
 async def outside(action: str, key: str, options: dict, orders: list):

@@ -135,7 +135,7 @@ class Shop:
     def load(self, old="", new="", strict=True):
         """The shop's module has another name each time, as a script has when a test imports it."""
         assert old in BANK + SHOP
-        app = raftoral.App(self.queue, strict=strict)
+        app = raftoral.App(self.queue, strict=strict, on_max_attempts="fail")
         for name, source in ("flow_bank", BANK), (f"shop_{uuid.uuid4().hex}", SHOP):
             self.monkeypatch.setitem(sys.modules, name, module := types.ModuleType(name))
             vars(module).update(app=app, pause=self.pause)

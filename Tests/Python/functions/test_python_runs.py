@@ -260,7 +260,7 @@ def test_a_repair_ends_the_stall_of_a_strict_run(processes, address, change):
 
 
 def test_a_step_cannot_change_how_its_function_rounds(address):
-    app = raftoral.App("rounds", strict=True)
+    app = raftoral.App("rounds", strict=True, on_max_attempts="fail")
 
     def price() -> str:
         decimal.getcontext().rounding = decimal.ROUND_UP

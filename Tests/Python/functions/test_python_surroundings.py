@@ -26,7 +26,7 @@ async def result_of(app, work, address):
 
 @pytest.mark.parametrize("strict", [True, False])
 def test_a_step_rounds_as_its_program_has_chosen(address, strict):
-    app = raftoral.App(f"rounding-{strict}", strict=strict)
+    app = raftoral.App(f"rounding-{strict}", strict=strict, on_max_attempts="fail")
 
     def meddle():
         decimal.getcontext().rounding = decimal.ROUND_DOWN

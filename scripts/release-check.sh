@@ -150,7 +150,8 @@ functions() {
     local variant
     scripts/deps.sh chromium nginx haproxy nghttp2-server || return
     for variant in long reference library; do RAFTORAL_FUNCTIONS=$variant pytest -n 4 Tests/Python/functions || return; done
-    RAFTORAL_FUNCTIONS='long reference' pytest -n 2 Tests/Python/functions -k idle
+    RAFTORAL_FUNCTIONS='long reference' pytest -n 2 Tests/Python/functions -k idle &&
+        RAFTORAL_FUNCTIONS=long pytest Tests/Python/applications -k one_command
 }
 on_runtime() { # NAME
     local tests=Tests/Python/functions/test interpreter

@@ -72,4 +72,18 @@ final class WaitTests: XCTestCase {
         bench.complete(bench.take())
         XCTAssertEqual(bench.wait?.kind, .paused)
     }
+
+    func testALargeFailureOfARetriedActivityKeepsItsName() {
+        let bench = Bench()
+        bench.start()
+        bench.complete(bench.take(), .activity("a"))
+        let failure = Temporal.Failure(
+            message: "no", stackTrace: String(repeating: "x", count: Temporal.Failure.keptByteCountMax),
+            failureInfo: .applicationFailureInfo(.init(type: "BankDown")))
+        for _ in 0..<2 {
+            bench.end(bench.takeActivity(0), .failed, failure: failure)
+            bench.pass(5_000)
+        }
+        XCTAssertEqual(bench.wait.map { "\($0.kind) \($0.cause) \($0.message)" }, "activityFails BankDown no")
+    }
 }

@@ -16,7 +16,7 @@ extension ActivityPart {
             if activity.isOverdue { return activity.waitForEnd }
             if activity.isReturnedRepeatedly, activity.pause == nil { return activity.waitForBeginning }
             if activity.countedAttempt >= 3, activity.pause == nil {
-                let failure = Temporal.Failure(reading: activity.lastFailure)
+                let failure = Temporal.Failure(reading: activity.lastFailure)?.reported
                 if failure?.isBenign != true { return activity.wait(.activityFails, failure) }
             }
             if chosen.map({ activity.urgency < $0.urgency }) ?? true { chosen = activity }

@@ -6,6 +6,7 @@ extension Temporal.Failure {
     static let keptByteCountMax = 4 << 10
     /// Levels of causes in the failure that an activity keeps between two attempts.
     private static let keptDepthMax = 20
+    private static let tooLargeMessage = "Failure exceeds size limit."
 
     /// Also reads a failure whose texts contain U+0000, which Swift's messages cannot carry: it becomes U+FFFD.
     package init?(reading bytes: [UInt8]) {
@@ -63,9 +64,17 @@ extension Temporal.Failure {
 
     public static func tooLarge(_ bytes: [UInt8], isRetryable: Bool) -> Self {
         Self(
-            message: "Failure exceeds size limit.", source: "Server",
+            message: tooLargeMessage, source: "Server",
             cause: cut(bytes, to: keptByteCountMax - 128, depth: keptDepthMax),
             failureInfo: .serverFailureInfo(.init(nonRetryable: !isRetryable)))
+    }
+
+    /// What the worker has reported: the beginning of it, if it was too large.
+    var reported: Self {
+        guard case .serverFailureInfo? = failureInfo, message == Self.tooLargeMessage, !cause.isEmpty else {
+            return self
+        }
+        return Self(reading: cause) ?? self
     }
 
     /// Without details, and with as much of its type, its texts and its causes as fits.

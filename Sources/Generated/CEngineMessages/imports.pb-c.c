@@ -895,7 +895,7 @@ const ProtobufCMessageDescriptor raftoral__engine__journal_note__descriptor =
   (ProtobufCMessageInit) raftoral__engine__journal_note__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__run_transfer__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__engine__run_transfer__field_descriptors[9] =
 {
   {
     "stage",
@@ -993,8 +993,21 @@ static const ProtobufCFieldDescriptor raftoral__engine__run_transfer__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "arrived_milliseconds",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RunTransfer, arrived_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__run_transfer__field_indices_by_name[] = {
+  8,   /* field[8] = arrived_milliseconds */
   3,   /* field[3] = held_milliseconds */
   1,   /* field[1] = holder */
   7,   /* field[7] = is_backdated */
@@ -1007,7 +1020,7 @@ static const unsigned raftoral__engine__run_transfer__field_indices_by_name[] = 
 static const ProtobufCIntRange raftoral__engine__run_transfer__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__run_transfer__descriptor =
 {
@@ -1017,7 +1030,7 @@ const ProtobufCMessageDescriptor raftoral__engine__run_transfer__descriptor =
   "Raftoral__Engine__RunTransfer",
   "raftoral.engine",
   sizeof(Raftoral__Engine__RunTransfer),
-  8,
+  9,
   raftoral__engine__run_transfer__field_descriptors,
   raftoral__engine__run_transfer__field_indices_by_name,
   1,  raftoral__engine__run_transfer__number_ranges,

@@ -318,7 +318,8 @@ public struct RunTransfer: ComparedByEncoding {
         @usableFromInline var isImported: Bool
         @usableFromInline var isFinal: Bool
         @usableFromInline var isBackdated: Bool
-        init(stage: RunStage, holder: String, problem: String, heldMilliseconds: Int64, sourceDescription: [UInt8], isImported: Bool, isFinal: Bool, isBackdated: Bool) {
+        @usableFromInline var arrivedMilliseconds: Int64
+        init(stage: RunStage, holder: String, problem: String, heldMilliseconds: Int64, sourceDescription: [UInt8], isImported: Bool, isFinal: Bool, isBackdated: Bool, arrivedMilliseconds: Int64) {
             self.stage = stage
             self.holder = holder
             self.problem = problem
@@ -327,6 +328,7 @@ public struct RunTransfer: ComparedByEncoding {
             self.isImported = isImported
             self.isFinal = isFinal
             self.isBackdated = isBackdated
+            self.arrivedMilliseconds = arrivedMilliseconds
         }
     }
 
@@ -367,13 +369,18 @@ public struct RunTransfer: ComparedByEncoding {
         _read { yield _fields.isBackdated }
         _modify { _own(); yield &_fields.isBackdated }
     }
+    /// Of the entry that inserted an imported run; 0 below level 10.
+    @inlinable public var arrivedMilliseconds: Int64 {
+        _read { yield _fields.arrivedMilliseconds }
+        _modify { _own(); yield &_fields.arrivedMilliseconds }
+    }
 
-    public init(stage: RunStage = .free, holder: String = "", problem: String = "", heldMilliseconds: Int64 = 0, sourceDescription: [UInt8] = [], isImported: Bool = false, isFinal: Bool = false, isBackdated: Bool = false) {
-        _fields = Fields(stage: stage, holder: holder, problem: problem, heldMilliseconds: heldMilliseconds, sourceDescription: sourceDescription, isImported: isImported, isFinal: isFinal, isBackdated: isBackdated)
+    public init(stage: RunStage = .free, holder: String = "", problem: String = "", heldMilliseconds: Int64 = 0, sourceDescription: [UInt8] = [], isImported: Bool = false, isFinal: Bool = false, isBackdated: Bool = false, arrivedMilliseconds: Int64 = 0) {
+        _fields = Fields(stage: stage, holder: holder, problem: problem, heldMilliseconds: heldMilliseconds, sourceDescription: sourceDescription, isImported: isImported, isFinal: isFinal, isBackdated: isBackdated, arrivedMilliseconds: arrivedMilliseconds)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(stage: _fields.stage, holder: _fields.holder, problem: _fields.problem, heldMilliseconds: _fields.heldMilliseconds, sourceDescription: _fields.sourceDescription, isImported: _fields.isImported, isFinal: _fields.isFinal, isBackdated: _fields.isBackdated) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(stage: _fields.stage, holder: _fields.holder, problem: _fields.problem, heldMilliseconds: _fields.heldMilliseconds, sourceDescription: _fields.sourceDescription, isImported: _fields.isImported, isFinal: _fields.isFinal, isBackdated: _fields.isBackdated, arrivedMilliseconds: _fields.arrivedMilliseconds) }
 }
 
 extension RunTransfer: ProtobufMessage {
@@ -398,11 +405,13 @@ extension RunTransfer: ProtobufMessage {
             sourceDescription: FieldReader.bytes(raw.pointee.source_description),
             isImported: raw.pointee.is_imported != 0,
             isFinal: raw.pointee.is_final != 0,
-            isBackdated: raw.pointee.is_backdated != 0)
+            isBackdated: raw.pointee.is_backdated != 0,
+            arrivedMilliseconds: raw.pointee.arrived_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.arrivedMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.arrivedMilliseconds)) }
         if self.isBackdated { writer.varint(8, self.isBackdated ? 1 : 0) }
         if self.isFinal { writer.varint(7, self.isFinal ? 1 : 0) }
         if self.isImported { writer.varint(6, self.isImported ? 1 : 0) }

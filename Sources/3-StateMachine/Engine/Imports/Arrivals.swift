@@ -172,6 +172,7 @@ private struct ArrivingRun {
         if let hold = run.hold.current { engine.imports.didEnd(hold) }
         state.parent?.run = run.state.parent?.run ?? 0
         state.firstGroup = run.id.group
+        state.transfer?.arrivedMilliseconds = run.state.transfer?.arrivedMilliseconds ?? 0
         run.version.passCounts(to: &state)
         engine.update(run, &change) { [state, history] run, _ in
             run.signals.keepSignalIDs(last: 0)
@@ -187,6 +188,7 @@ private struct ArrivingRun {
             let isBackdated = try precedes(newest)
             state.transfer?.isBackdated = isBackdated
         }
+        if change.rules.notesArrivals { state.transfer?.arrivedMilliseconds = change.now }
         try engine.scope.requireQuota(isReplacement: !isRunning)
         if isRunning { try engine.requireCapacity(change) }
         let run = Execution(id: RunID(group: engine.group, index: change.index), state: state)

@@ -19,8 +19,11 @@ package struct HoldPart: RunPart {
     func didLoad() { run.isHeld = run.state.transfer.map { $0.stage != .free } ?? false }
     func didClose(_: borrowing Change) { if run.isHeld { clear() } }
 
+    private var arrivedMilliseconds: Int64 { run.state.transfer?.arrivedMilliseconds ?? 0 }
+
     private func clear() {
-        (run.state.transfer, run.isHeld) = (isImported ? RunTransfer(isImported: true) : nil, false)
+        run.state.transfer = isImported ? RunTransfer(isImported: true, arrivedMilliseconds: arrivedMilliseconds) : nil
+        run.isHeld = false
     }
 
     /// First puts all that the run has acknowledged into its history, because an export has nothing else.
@@ -31,7 +34,8 @@ package struct HoldPart: RunPart {
         for activity in run.activities.open { run.activities.withdraw(activity) }
         if run.workflowTask.phase == .queued { change.effects.append(.workflowTaskWithdrawn(run.id.index)) }
         run.state.transfer = RunTransfer(
-            stage: .exported, holder: holder, heldMilliseconds: change.now, isImported: isImported)
+            stage: .exported, holder: holder, heldMilliseconds: change.now, isImported: isImported,
+            arrivedMilliseconds: arrivedMilliseconds)
         run.isHeld = true
     }
 
@@ -95,6 +99,8 @@ extension ExecutionState {
     package var hold: RunTransfer? { transfer.flatMap { $0.stage == .free ? nil : $0 } }
     @inline(__always) package var isImported: Bool { transfer?.isImported == true }
     @inline(__always) package var isBackdated: Bool { transfer?.isBackdated == true }
+    /// Rises with the run's index, by which a group lists its runs. An imported run has started long before it got its index.
+    package var listedStartMilliseconds: Int64 { max(startedMilliseconds, transfer?.arrivedMilliseconds ?? 0) }
 }
 
 extension ExecutionMachine { package var availability: Availability { Availability(engine: self) } }

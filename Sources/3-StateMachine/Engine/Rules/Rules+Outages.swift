@@ -28,6 +28,8 @@ extension Rules {
     package var findsForgottenChildren: Bool { isLevel10 }
     /// A repeated completion gets its eager attempts again. Before: they timed out without having run.
     var redeliversEagerAttempts: Bool { isLevel10 }
+    /// An imported run keeps the time of its arrival. Before: in a list of several shards, its old start held back newer runs.
+    var notesArrivals: Bool { isLevel10 }
     /// One entry can store a result and the decisions after it. Before: the call was refused.
     package var finishesSteps: Bool { isLevel10 }
 }

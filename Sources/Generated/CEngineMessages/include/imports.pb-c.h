@@ -141,10 +141,14 @@ struct  Raftoral__Engine__RunTransfer
    * a later run of its workflow id was here first, so this one is never the newest
    */
   protobuf_c_boolean is_backdated;
+  /*
+   * of the entry that inserted an imported run; 0 below level 10
+   */
+  int64_t arrived_milliseconds;
 };
 #define RAFTORAL__ENGINE__RUN_TRANSFER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__run_transfer__descriptor) \
-    , RAFTORAL__ENGINE__RUN_STAGE__RUN_STAGE_FREE, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, 0 }
+    , RAFTORAL__ENGINE__RUN_STAGE__RUN_STAGE_FREE, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, 0, 0 }
 
 
 /*

@@ -57,7 +57,7 @@ extension RunSearch {
             page.runs.append(
                 ListedRun(
                     row: row, endMilliseconds: after.closedMilliseconds,
-                    startMilliseconds: run.state.startedMilliseconds, position: after.encoded()))
+                    startMilliseconds: run.state.listedStartMilliseconds, position: after.encoded()))
         }
         guard listing.isByStart else {
             let next = try list(condition, after: position, expectedCount: count) {

@@ -80,6 +80,29 @@ def test_all_shards_are_exported_and_held_runs_outlast_a_halving(processes):
     assert held(other) == 0
 
 
+def test_a_list_of_shards_has_imported_runs_at_the_time_of_their_arrival(processes):
+    source, target = Groups(processes), Groups(processes)
+
+    def start(cluster, kind):
+        for number in range(8):
+            Player(cluster.entry.channel, f"{kind}-{number}").start()
+
+    def kinds():
+        runs = Player(target.entry.channel, "").call("ListWorkflowExecutions").executions
+        return [run.execution.workflow_id.partition("-")[0] for run in runs]
+
+    start(source, "imported")
+    source.command("export", "--out", "files")
+    target.halve(1, "default")
+    start(target, "earlier")
+    target.command("import", "--from", "files", "--yes")
+    expected = 8 * ["imported"] + 8 * ["earlier"]
+    assert kinds() == expected
+    for words in (("import", "--held", "release", "--yes"), ("export", "--move", "--out", "moved"), ("export", "--undo", "--yes")):
+        target.command(*words)
+        assert kinds() == expected, words
+
+
 def test_a_family_moves_between_spread_namespaces_although_the_command_is_killed(processes):
     source, target = Groups(processes), Groups(processes)
     source.spread("shop", 2)

@@ -122,6 +122,9 @@ final class Exercise {
         try checkIsOn()
     }
 
+    /// A group's clock that is ahead of its leader's time of day stands still for about 10 ms once a second: see `ClusterClock.lead`.
+    func waitForLaterTimestamp() async throws { try await sleep(milliseconds: 20) }
+
     /// Lets the last fault pass, if that takes only a moment. Call it before anything else.
     func awaitCalm() async throws {
         let time = cluster.disturbedUntil + Simulation.settlingTime

@@ -55,7 +55,7 @@ struct StandaloneActivityDrill {
         let start = request(id, number: number)
         bench.forgetTime()
         // Lists are ordered by times in milliseconds.
-        try await client.sleep(milliseconds: 5)
+        try await client.waitForLaterTimestamp()
         let answer = try await client.send(start)
         let link = Temporal.Link(variant: .activity(.init(namespace: namespace, activityID: id, runID: answer.runID)))
         try bench.match("the answer to a start", answer, is: .init(runID: answer.runID, started: true, link: link))

@@ -51,7 +51,7 @@ struct StandaloneOperationDrill {
         let start = request(id, handler.endpoint.name)
         bench.forgetTime()
         // Lists are ordered by times in milliseconds.
-        try await client.sleep(milliseconds: 5)
+        try await client.waitForLaterTimestamp()
         let runID = try await client.send(start).runID
         let task = try await handler.take(start.operation)
         let content = try await end(id, as: status, task.taskToken, handler)

@@ -199,7 +199,7 @@ final class DeploymentCallDrill: QueueDrill {
             shown?.drainageInfo?.lastCheckedTime = nil
             try client.expect("version \(build)", shown, is: predicted)
         }
-        try await client.sleep(milliseconds: 5)
+        try await client.waitForLaterTimestamp()
     }
 
     private func expectList(_ names: [String]) async throws {

@@ -29,7 +29,7 @@ struct QueueSettingsDrill: QueueDrill {
             case .weight where removes: request.unsetFairnessWeightOverrides = ["ada", "unknown"]
             case .weight: request.setFairnessWeightOverrides = ["ada": Float(step + 2), "key \(step)": 0.5]
             }
-            try await client.sleep(milliseconds: 5)
+            try await client.waitForLaterTimestamp()
             let found = try await client.send(request).config
             func note(_ shown: Temporal.ConfigMetadata?) -> Temporal.ConfigMetadata {
                 lastTime = max(lastTime + 1, shown?.updateTime?.milliseconds ?? 0)

@@ -45,7 +45,7 @@ struct VersionRoutingDrill: QueueDrill {
         try await startEagerly()
         // A queue of several deployments follows the one that has changed last.
         for (deployment, build) in [("store", "x"), ("bank", "1.2"), ("shop", "b")] {
-            try await client.sleep(milliseconds: 5)
+            try await client.waitForLaterTimestamp()
             try await join([build], of: deployment)
             try await setCurrent(build, of: deployment)
             try client.expect(

@@ -83,7 +83,7 @@ final class RunListDrill: RunDrilling {
                 try await runs[index].end(as: RunListCases.statuses[index])
             }
             order.insert(index, at: 3)
-            try await client.sleep(milliseconds: 5)
+            try await client.waitForLaterTimestamp()
         }
         runs.append(try await runs[6].successor())
         for run in runs {

@@ -37,7 +37,7 @@ BUSY_COUNT_MAX = 30
 # The waits before a codec is asked again. It may depend on a service for its keys.
 CODEC_RETRY_SECONDS = (0.1, 0.5, 2.5)
 RESEND_SECONDS = 0.5
-# While it retries a step, the server names a larger failure only as "Failure exceeds size limit."
+# While it retries a step, the server keeps only the beginning of a larger failure, and so loses the innermost frames.
 RETRIED_FAILURE_BYTE_COUNT_MAX = 4 << 10
 _METHODS: dict[type[Report], Method[Any, Any]] = {
     Completed: pb.RespondActivityTaskCompleted,

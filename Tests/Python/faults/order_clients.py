@@ -28,7 +28,7 @@ class Shop:
 
     def __init__(self, nodes, world):
         self.nodes, self.world = nodes, world
-        self.reminded, self._lock = set(), threading.Lock()
+        self.reminded, self._lock, self._unfinished = set(), threading.Lock(), ""
 
     def ask(self, method, request, timeout=20):
         deadline = time.monotonic() + 300
@@ -51,7 +51,9 @@ class Shop:
     def wait_for_reminder(self, name):
         while name not in self.reminded:
             with self._lock:
-                for line in self.world:
+                # A read may see the beginning of a line that is being written.
+                *lines, self._unfinished = (self._unfinished + self.world.read()).split("\n")
+                for line in lines:
                     verb, order, _ = line.split(" ")
                     if verb == "remind":
                         self.reminded.add(order)

@@ -67,6 +67,12 @@ def pytest_unconfigure(config):
         generated.cleanup()
 
 
+@pytest.fixture(scope="session", autouse=True)
+def own_options():
+    """The options of this run, such as `-m variant`, must not reach a pytest that a test starts."""
+    os.environ.pop("PYTEST_ADDOPTS", None)
+
+
 @pytest.fixture(scope="session")
 def program():
     path = pathlib.Path(os.environ["RAFTORAL"]).resolve()

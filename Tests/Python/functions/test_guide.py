@@ -51,7 +51,6 @@ def test_the_examples_do_what_the_guide_says(processes: Processes, language: str
     monkeypatch.setenv("PATH", str(processes.program.parent), prepend=":")
     monkeypatch.setenv("RAFTORAL_ADDRESS", address)
     monkeypatch.setenv("RAFTORAL_TEST_SERVER", address)
-    monkeypatch.setenv("PYTEST_ADDOPTS", "")
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
 
     async def check() -> None:

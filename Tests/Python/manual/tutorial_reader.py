@@ -36,7 +36,7 @@ class Reader:
         self.files, self.terminals, self.commands = [], {}, []
         path = f"{processes.program.parent}:{pathlib.Path(sys.executable).parent}:{os.environ['PATH']}"
         # A test run in the background inherits an ignored SIGINT.
-        self.shell = ["env", "--default-signal=INT", f"PATH={path}", f"RAFTORAL_ADDRESS={self.address}", "PYTEST_ADDOPTS=", "sh", "-c"]
+        self.shell = ["env", "--default-signal=INT", f"PATH={path}", f"RAFTORAL_ADDRESS={self.address}", "sh", "-c"]
 
     def follow(self, text):
         actions = {"diff": self.edit, "sh": self.start, "console": self.converse, "bash": lambda _: None}

@@ -88,7 +88,7 @@ def test_make_quick_needs_no_swift_package(tmp_path, module):
 @pytest.mark.parametrize("variants, expected", [("", {"cached"}), ("all", {"cached", "uncached"})])
 def test_further_variants_run_only_on_request(variants, expected):
     done = run(
-        "env", f"RAFTORAL_VARIANTS={variants}", "PYTEST_ADDOPTS=", sys.executable, "-m", "pytest", "-q", "--collect-only",
+        "env", f"RAFTORAL_VARIANTS={variants}", sys.executable, "-m", "pytest", "-q", "--collect-only",
         "Tests/Python/functions/test_lease_cases.py")
     assert set(re.findall(r"\b(?:un)?cached\b", done.stdout)) == expected, done.stdout + done.stderr
 

@@ -16,6 +16,9 @@ final class EqualNodesTests: XCTestCase {
         for story in FoundingStory.allCases { _ = play(story, seed: 1) }
     }
 
+    /// The former holder returns as a learner, and its leader removes it before it learns that the groups are without it.
+    func testARemovedLearnerStopsAlthoughItStillKnowsALeader() { _ = play(.movedHolder, seed: 970_600_463) }
+
     func testLostDisksLoseNoWriteAndASeedRepeatsItself() {
         let outcomes = (10...14).map { play(.faults, seed: $0) }
         XCTAssertTrue(outcomes.contains { $0.statistics.replacedMachines > 0 && $0.statistics.variableOperations > 0 })

@@ -50,6 +50,8 @@ final class RaftGroup {
     var unstoredByteCount: UInt64 = 0
     /// Since an entry was last applied.
     private(set) var quietTickCount = 0
+    /// Since a leader has last sent entries or a heartbeat.
+    private var unledTickCount = 0
     /// What the core has handed out to be applied, and the machine cannot take yet. The first may be applied in part.
     private(set) var unapplied: Deque<Message> = []
     /// Data of the entries in the log that are not applied, about.
@@ -145,6 +147,8 @@ final class RaftGroup {
     var isLeader: Bool { core.role == .leader }
     var leader: NodeID { core.leader }
     var isVoter: Bool { configuration.isVoter(node) }
+    /// A voter forgets a silent leader when it campaigns. A learner keeps it, also after that leader has removed it.
+    var hearsLeader: Bool { leader != .none && (isVoter || unledTickCount < 2 * limits.raft.electionTicks) }
     var hasReachedOwnPlan: Bool {
         guard let ownPlan, !injectedBugs.contains(.foundsFromLateState) else { return false }
         return machine.split?.plan ?? 0 >= ownPlan
@@ -168,6 +172,7 @@ final class RaftGroup {
             done: min(core.commitIndex, log.lastIndex), now: now)
         let pacedNow = now - min(now, pace.slack(at: now))
         quietTickCount += 1
+        unledTickCount += 1
         // A proposal that many later ones have overtaken is lost, and would soon hold up new ones.
         let isPassed = proposals.distance(to: proposals.latestSequence) > machine.recognisedProposalCount / 2
         let patience = Nanoseconds.milliseconds(limits.node.proposalRetryMilliseconds) / (isPassed ? 8 : 1)
@@ -224,6 +229,7 @@ final class RaftGroup {
             }
         }
         if message.kind == .append { recordTimes(of: message.entries) }
+        if message.kind == .append || message.kind == .heartbeat { unledTickCount = 0 }
         // A refusal (unknown peer, no leader, …) leaves the state as it was, and the protocol repeats what matters.
         try? core.stepFromPeer(message)
     }

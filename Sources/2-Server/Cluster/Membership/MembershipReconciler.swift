@@ -186,7 +186,7 @@ final class MembershipReconciler {
     private func isReleased(_ now: Nanoseconds) -> Bool {
         let groups = currentGroups
         let isMember = groups.contains { $0.members.contains(node.id) }
-        if groups.contains(where: { $0.isLeader || $0.leader != .none && $0.members.contains(node.id) }) {
+        if groups.contains(where: { $0.isLeader || $0.hearsLeader && $0.members.contains(node.id) }) {
             unneededSince = nil
             return false
         }
@@ -200,7 +200,7 @@ final class MembershipReconciler {
     /// A node that was removed while it was away is not spoken to any more. After a while without a leader it asks the
     /// members that it knows, one after the other.
     private func askWhetherRemoved(_ now: Nanoseconds) {
-        guard node.phase == .running, group.leader == .none, membership.member(node.id) != nil
+        guard node.phase == .running, !group.raft.hearsLeader, membership.member(node.id) != nil
         else {
             leaderlessSince = nil
             return
@@ -238,7 +238,7 @@ final class MembershipReconciler {
 
     /// Whether a state of the membership that follows the one that has this node has it no more.
     private func isWithoutUs(_ answer: ClusterStatusResponse) -> Bool {
-        guard answer.clusterID == node.clusterID, group.leader == .none,
+        guard answer.clusterID == node.clusterID, !group.raft.hearsLeader,
             membership.member(node.id) != nil, let theirs = answer.groups.first(where: { $0.groupID == .membership })
         else { return false }
         return theirs.appliedIndex >= group.appliedIndex && !answer.members.contains { $0.nodeID == node.id }

@@ -6,12 +6,12 @@ cd "$(dirname "$0")/../.." || exit
 
 kind=${1:?usage: $0 address|thread [TARGET…]}
 shift
-program=.build/$kind/debug/raftoralPackageTests.xctest
+program=.build/$kind/release/raftoralPackageTests.xctest
 logs=.build/sanitize-$kind
 selection=$(IFS='|' && echo "^(${*:-.*})Tests\\.")
 
-# The libraries are optimized as in `make test`: otherwise the simulator's tests take hours.
-RAFTORAL_OPTIMIZE=1 scripts/swift-build.sh --build-tests --sanitize="$kind" --scratch-path ".build/$kind" \
+# The build of `make test`, with its assertions and optimized libraries: otherwise the simulator's tests take hours.
+RAFTORAL_OPTIMIZE=1 scripts/swift-build.sh --build-tests -c release --sanitize="$kind" --scratch-path ".build/$kind" \
     -debug-info-format "${DEBUG_INFO:-none}" || exit
 
 # The program that prints backtraces hangs when it is started by a sanitized one.

@@ -180,7 +180,8 @@ runtimes() {
 }
 tutorials() { RAFTORAL_LONG_TUTORIALS=1 pytest Tests/Python/manual/test_tutorials.py; }
 address() { make sanitize KIND=address; }
-thread() { make sanitize KIND=thread; }
+# The further variants are seeds of code that has one thread, so they cannot show a race.
+thread() { RAFTORAL_VARIANTS='' make sanitize KIND=thread; }
 # Whether they run, not what they measure.
 benchmarks() {
     export RAFTORAL_BENCH_SECONDS=1 RAFTORAL_BENCH_ROUNDS=1 RAFTORAL_BENCH_FAILOVERS=1

@@ -50,6 +50,7 @@ run_examples() { # PACKAGE COMMITS
         done
         echo "examples: running those of $commit"
         "$programs/transfers"
-        RAFTORAL=$programs/raftoral "$python" -m pytest Tests/Python/manual/test_example.py -q -k "$tests"
+        RAFTORAL=$programs/raftoral RAFTORAL_EXAMPLES=$1/Examples/$commit \
+            "$python" -m pytest Tests/Python/manual/test_example.py -q -k "$tests"
     done
 }

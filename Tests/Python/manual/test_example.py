@@ -1,9 +1,11 @@
 """The programs of docs/swift/embedding.md and docs/swift/workflows.md."""
 
+import os
 import re
 import subprocess
 
 from support.nodes import Program, free_port, wait_for
+from support.reference_data import REPOSITORY
 
 
 def test_greeter(program, tmp_path):
@@ -39,8 +41,11 @@ def test_orders(program, tmp_path):
     done = subprocess.run([program.parent / "orders"], cwd=tmp_path, capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stderr
     approved, expensive, cancelled = re.split(r"One that is .*:\n", done.stdout)
+    # The examples of the releases order different items. RAFTORAL_EXAMPLES is the folder of the program's source.
+    source = (REPOSITORY / os.environ.get("RAFTORAL_EXAMPLES", "Examples") / "Orders/Orders.swift").read_text()
+    (item,) = re.findall(r'items: \["tea", "(\w+)"\]', source)
     assert approved.endswith(
-        "  reserved tea and tea\n  charged 500 cents\n  [\"parcel with tea\", \"parcel with tea\"]\n"), done.stdout
+        f'  reserved tea and {item}\n  charged 500 cents\n  ["parcel with tea", "parcel with {item}"]\n'), done.stdout
     assert expensive == "  reserved tea house\n  released tea house\n  the card is declined\n"
     # It may have come to the charge or not.
     assert cancelled.count("charged") == cancelled.count("refunded") and cancelled.count("reserved") == cancelled.count("released")

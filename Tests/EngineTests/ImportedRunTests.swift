@@ -139,6 +139,30 @@ final class ImportedRunTests: XCTestCase {
         XCTAssertEqual(bench.event(6), .activityTaskStarted(scheduledEventID: 5, identity: "worker", attempt: 3))
     }
 
+    func test_aPauseEndsWithAResetOrWithOneUnpause() throws {
+        let (pause, unpause): (EventAttributes, EventAttributes) = (
+            .workflowExecutionPaused(), .workflowExecutionUnpaused()
+        )
+        let reset: [EventAttributes] = [
+            scheduled, .workflowTaskStarted(scheduledEventID: 6), .workflowTaskFailed(cause: .resetWorkflow),
+        ]
+        for (events, areOver): ([EventAttributes], [Bool]) in [
+            ([pause] + reset, []), ([pause] + reset + [pause], [false]), ([pause, pause, unpause], [true]),
+        ] {
+            let run = try read(child(events))
+            XCTAssertEqual(run.state.pauses.map(\.isOver), areOver)
+            XCTAssertEqual(run.state.workflowTask == nil, areOver == [false])
+        }
+    }
+
+    func test_anUpdateThatIsAdmittedAgainCountsOnce() throws {
+        let admitted = EventAttributes.workflowExecutionUpdateAdmitted(
+            request: Temporal.Request(meta: .init(updateID: "u")).encoded())
+        let accepted = EventAttributes.workflowExecutionUpdateAcceptedEventAttributes(.init(protocolInstanceID: "u"))
+        XCTAssertEqual(try read(child([admitted, admitted])).state.updates.map(\.admittedEventID), [6])
+        XCTAssertEqual(try read(child([admitted, accepted, admitted])).state.updates.map(\.acceptedEventID), [6])
+    }
+
     func test_aRefusalNamesTheRunTheEventAndTheCause() {
         func refuses(_ run: TransferredRun, _ eventID: Int, _ cause: String, line: UInt = #line) {
             XCTAssertThrowsError(try read(run), line: line) {

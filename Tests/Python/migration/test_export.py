@@ -94,6 +94,24 @@ def test_a_copy_has_the_same_histories_and_arrives_held(old, new):
     assert not old.holds("busy") and not old.pauses("Nightly")
 
 
+def test_a_pause_that_a_repair_has_ended_stays_ended(old, new):
+    for name in ("repaired", "paused again"):
+        old[name].run()
+        old[name].call("PauseWorkflowExecution", workflow_id=name, request_id="first")
+        old[name].terminate()
+        old.run("workflow", "repair", name, "--yes", "--allow-repeats")
+        old[name].complete(old[name].task())
+    old["paused again"].call("PauseWorkflowExecution", workflow_id="paused again", request_id="second")
+    old.run("export", "--move", "--out", "move.jsonl")
+    new.take("move.jsonl")
+    for name, is_paused in (("repaired", False), ("paused again", True)):
+        assert new[name].describe().workflow_extended_info.HasField("pause_info") == is_paused, name
+    new["paused again"].call("UnpauseWorkflowExecution", workflow_id="paused again", request_id="third")
+    for name in ("repaired", "paused again"):
+        new[name].signal()
+        new[name].complete(new[name].task(), END)
+
+
 def test_a_family_moves_after_its_attempt_has_ended_although_the_command_is_killed(old, new, processes, tmp_path):
     old["parent"].run(command("start_child_workflow_execution", **old["child"].start_request()))
     old["parent"].complete(old["parent"].task())

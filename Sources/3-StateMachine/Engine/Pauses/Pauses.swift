@@ -64,9 +64,9 @@ package struct PausePart: RunPart {
         return .done
     }
 
-    /// Takes note of an event that pauses or unpauses the run, and ignores any other.
+    /// Takes note of an event that pauses or unpauses the run, and ignores any other, also a second pause.
     private func follow(_ event: EventAttributes, at milliseconds: Int64) {
-        if case .workflowExecutionPausedEventAttributes(let pause) = event {
+        if case .workflowExecutionPausedEventAttributes(let pause) = event, !isUnfinished {
             if run.state.pauses.count == Self.rememberedPauseCountMax { run.state.pauses.removeFirst() }
             run.state.pauses.append(
                 WorkflowPause(
@@ -85,8 +85,12 @@ package struct PausePart: RunPart {
                 + "from protocol level \(Version.applicationsLevel) on: upgrade all nodes")
     }
 
-    /// The new run of a reset is not paused.
-    func replay(_ past: PastEvent) { if past.isImport { follow(past.attributes, at: past.change.now) } }
+    /// The new run of a reset is not paused. So the pauses before a reset in an imported history are those of another run.
+    func replay(_ past: PastEvent) {
+        guard past.isImport else { return }
+        if past.attributes.marksReset { run.state.pauses = [] }
+        follow(past.attributes, at: past.change.now)
+    }
 
     func pass(toReset _: ResetRun, _: borrowing Change) {}
     func pass(toSuccessor _: Successor, _: borrowing Change) {}

@@ -30,6 +30,8 @@ extension Rules {
     var redeliversEagerAttempts: Bool { isLevel10 }
     /// An imported run keeps the time of its arrival. Before: in a list of several shards, its old start held back newer runs.
     var notesArrivals: Bool { isLevel10 }
+    /// A run that is rebuilt from a history has one update for each id. Before: one for each event that admits it.
+    var replaysAdmissionsOnce: Bool { isLevel10 }
     /// One entry can store a result and the decisions after it. Before: the call was refused.
     package var finishesSteps: Bool { isLevel10 }
 }

@@ -43,6 +43,11 @@ extension EventAttributes {
     /// A signal or an update, for which a function may wait.
     var isMessage: Bool { eventType == .workflowExecutionSignaled || eventType == .workflowExecutionUpdateAccepted }
 
+    /// The events before this one are copies from the run that was reset or repaired.
+    var marksReset: Bool {
+        if case .workflowTaskFailedEventAttributes(let end) = self { end.cause == .resetWorkflow } else { false }
+    }
+
     var isEnd: Bool { endedActivity != nil || endedChild != nil }
 
     /// Of an event that may be buffered.

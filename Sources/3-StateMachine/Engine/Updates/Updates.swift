@@ -293,7 +293,16 @@ package struct UpdatePart: RunPart {
         run.state.updates.append(WorkflowUpdate(request, admittedEventID: eventID))
     }
 
-    func replay(_ past: PastEvent) { run.state.replayUpdates(past.attributes, id: past.id) }
+    /// No event records a rejection, so a history may admit an id again. The later request counts, unless one was accepted.
+    func replay(_ past: PastEvent) {
+        run.state.replayUpdates(past.attributes, id: past.id)
+        guard past.change.rules.replaysAdmissionsOnce, past.attributes.eventType == .workflowExecutionUpdateAdmitted,
+            let later = all.indices.last,
+            let former = all[..<later].firstIndex(where: { $0.updateID.isExactly(all[later].updateID) })
+        else { return }
+        let dropped = all[former].phase == .admitted ? former : later
+        run.state.updates.remove(at: dropped)
+    }
 
     /// The new run gets the admitted updates by `inherit`, behind those that the reset applies again.
     func pass(toReset _: ResetRun, _: borrowing Change) {}

@@ -69,9 +69,7 @@ struct RunBuilder {
             if isOfSwift, isRunning || event.eventType.isOfWorkflowTask {
                 throw .obstacle("a running Swift workflow cannot be imported", at: event.eventID)
             }
-            if case .workflowTaskFailedEventAttributes(let end)? = event.attributes, end.cause == .resetWorkflow {
-                resetMilliseconds = event.milliseconds
-            }
+            if event.attributes?.marksReset == true { resetMilliseconds = event.milliseconds }
         }
         rebuild.finish()
         try run.call.restore(transferred.object)

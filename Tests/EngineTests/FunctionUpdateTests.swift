@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 import RaftoralMessages
 import RaftoralModel
@@ -96,6 +97,22 @@ final class FunctionUpdateTests: XCTestCase {
         answer(6, to: 1, "address")
         XCTAssertEqual(machine.run(run.index)?.history.count, eventCount + 1)
         XCTAssertEqual(outcome("a"), "too late")
+    }
+
+    func test_updatesWhoseIDsUnicodeCallsEquivalentHaveTheirOwnAnswers() {
+        for (level, outcomes) in [(UInt32(9), ["3", "accepted"]), (10, ["2", "3"])] {
+            (machine, index) = (ExecutionMachine(group: 1), 0)
+            machine.restore(MachineState(level: level))
+            setUp()
+            let ids = ["\u{E9}", "e\u{301}"]
+            for (position, id) in zip(UInt32(0)..., ids) {
+                wait(position, "address")
+                XCTAssertEqual(update(id, "address", ""), .updating(1))
+            }
+            answer(2, to: 0, "address")
+            answer(3, to: 1, "address")
+            XCTAssertEqual(ids.map(outcome), outcomes)
+        }
     }
 
     func test_signalsAndUpdatesOfOneNameAreDifferentThings() {

@@ -160,6 +160,37 @@ final class UpdateTests: XCTestCase {
         }
     }
 
+    func test_oneTaskAcceptsUpdatesWhoseIDsUnicodeCallsEquivalent() {
+        for (level, acceptedCount) in [(UInt32(9), 0), (10, 2)] {
+            let bench = Bench(level: level)
+            bench.start()
+            let messages: [Temporal.Message] = [.acceptance("\u{E9}"), .acceptance("e\u{301}")]
+            for message in messages { bench.update(message.protocolInstanceID) }
+            bench.complete(bench.take(), command(messages[0]), command(messages[1]), messages: messages)
+            XCTAssertEqual(bench.events.count { $0 == "workflowExecutionUpdateAccepted" }, acceptedCount)
+        }
+    }
+
+    /// An update that the new run has forgotten would act again if its caller retried.
+    func test_aResetKeepsUpdatesWhoseIDsUnicodeCallsEquivalent() {
+        for (level, keptCount) in [(UInt32(9), 1), (10, 2)] {
+            let bench = Bench(level: level)
+            bench.start()
+            let ids = ["\u{E9}", "e\u{301}"]
+            for id in ids {
+                bench.update(id)
+                bench.complete(bench.take(), messages: [.acceptance(id), .response(id)])
+            }
+            bench.signal("s")
+            bench.complete(bench.take())
+            let request = Temporal.ResetWorkflowExecutionRequest(
+                workflowExecution: .init(workflowID: "w"), workflowTaskFinishEventID: bench.run.history.count)
+            bench.apply(.reset(.init(runID: "new", request: request)))
+            XCTAssertEqual(bench.run.state.runID, "new")
+            XCTAssertEqual(ids.count { bench.run.updates.knows($0, bench.machine.rules) }, keptCount)
+        }
+    }
+
     func test_anUpdateThatNoWorkerHasSeenDoesNotKeepItsRunFromEnding() {
         bench.signal("s")
         let token = bench.take()

@@ -32,6 +32,8 @@ extension Rules {
     var notesArrivals: Bool { isLevel10 }
     /// A run that is rebuilt from a history has one update for each id. Before: one for each event that admits it.
     var replaysAdmissionsOnce: Bool { isLevel10 }
+    /// Update ids differ if their bytes do. Before: rebuilt runs, a task's commands and Swift's answers mixed up equivalent ones.
+    var separatesEquivalentUpdates: Bool { isLevel10 }
     /// One entry can store a result and the decisions after it. Before: the call was refused.
     package var finishesSteps: Bool { isLevel10 }
 }

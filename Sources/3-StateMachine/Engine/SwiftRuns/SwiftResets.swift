@@ -14,7 +14,7 @@ extension SwiftPart {
     /// A Swift workflow accepts each update at once.
     func reapply(update event: EventAttributes, _ change: borrowing Change) {
         let eventID = run.append(event, change)
-        run.state.replayUpdates(event, id: eventID)
+        run.state.replayUpdates(event, id: eventID, change.rules)
     }
 
     func pass(toReset next: ResetRun, _: borrowing Change) {

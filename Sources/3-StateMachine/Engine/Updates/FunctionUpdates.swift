@@ -60,8 +60,9 @@ extension UpdatePart {
 
     /// Completes the update that this record answers.
     func answerUpdate(_ answer: HistoryEvent, _ change: borrowing Change) {
+        let rules = change.rules
         guard let updateID = run.function?.update(answeredBy: answer),
-            let index = all.firstIndex(where: { $0.updateID == updateID })
+            let index = all.firstIndex(where: { rules.key(ofUpdate: $0.updateID) == rules.key(ofUpdate: updateID) })
         else { return }
         let outcome: Temporal.Outcome.Value =
             answer.failure.isEmpty

@@ -188,9 +188,13 @@ package struct UpdatePart: RunPart {
         }
         let named = commands.compactMap(\.messageID)
         guard !named.isEmpty else { return nil }
-        let known = Set(messages.map(\.id))
-        if let unknown = named.first(where: { !known.contains($0) }) { return bad("there is no message '\(unknown)'") }
-        if rules.boundsState, Set(named).count < named.count { return bad("two commands name the same message") }
+        let known = Set(messages.map { rules.key(ofUpdate: $0.id) })
+        if let unknown = named.first(where: { !known.contains(rules.key(ofUpdate: $0)) }) {
+            return bad("there is no message '\(unknown)'")
+        }
+        if rules.boundsState, Set(named.map(rules.key(ofUpdate:))).count < named.count {
+            return bad("two commands name the same message")
+        }
         return nil
     }
 
@@ -295,7 +299,7 @@ package struct UpdatePart: RunPart {
 
     /// No event records a rejection, so a history may admit an id again. The later request counts, unless one was accepted.
     func replay(_ past: PastEvent) {
-        run.state.replayUpdates(past.attributes, id: past.id)
+        run.state.replayUpdates(past.attributes, id: past.id, past.change.rules)
         guard past.change.rules.replaysAdmissionsOnce, past.attributes.eventType == .workflowExecutionUpdateAdmitted,
             let later = all.indices.last,
             let former = all[..<later].firstIndex(where: { $0.updateID.isExactly(all[later].updateID) })
@@ -442,16 +446,17 @@ extension ExecutionState {
     var updateCount: Int { updates.count }
 
     /// Rebuilds the updates of a reset from an event before its point.
-    mutating func replayUpdates(_ attributes: EventAttributes, id: Int64) {
+    mutating func replayUpdates(_ attributes: EventAttributes, id: Int64, _ rules: Rules) {
         switch attributes {
         case .workflowExecutionUpdateAdmittedEventAttributes(let admitted):
             let request = try? Temporal.Request(decoding: admitted.request)
             updates.append(WorkflowUpdate(request, admittedEventID: id))
         case .workflowExecutionUpdateAcceptedEventAttributes(let accepted):
+            let key = rules.key(ofUpdate: accepted.protocolInstanceID)
             let request =
-                updates.last { $0.updateID == accepted.protocolInstanceID }?.request
+                updates.last { rules.key(ofUpdate: $0.updateID) == key }?.request
                 ?? (try? Temporal.Request(decoding: accepted.acceptedRequest))
-            updates.removeAll { $0.updateID == accepted.protocolInstanceID }
+            updates.removeAll { rules.key(ofUpdate: $0.updateID) == key }
             updates.append(
                 WorkflowUpdate(
                     updateID: accepted.protocolInstanceID, acceptedEventID: id,

@@ -14,13 +14,8 @@ struct OpenIDs<Element: Pending> {
     private let open: PendingList<Element>
     private let rules: Rules
     /// True: a command has added it. False: one has removed it.
-    private var changed: [Key: Bool] = [:]
+    private var changed: [IDKey: Bool] = [:]
     private(set) var count: Int
-
-    private enum Key: Hashable {
-        case bytes(UTF8Key)
-        case text(String)
-    }
 
     init(_ open: PendingList<Element>, _ rules: Rules) {
         self.open = open
@@ -28,15 +23,13 @@ struct OpenIDs<Element: Pending> {
         count = open.count
     }
 
-    private func key(_ id: String) -> Key { rules.comparesBytes ? .bytes(UTF8Key(id)) : .text(id) }
+    func contains(_ id: String) -> Bool { changed[rules.key(id)] ?? (open.index(of: id, rules) != nil) }
 
-    func contains(_ id: String) -> Bool { changed[key(id)] ?? (open.index(of: id, rules) != nil) }
-
-    func wasChanged(_ id: String) -> Bool { changed[key(id)] != nil }
+    func wasChanged(_ id: String) -> Bool { changed[rules.key(id)] != nil }
 
     mutating func set(_ id: String, isOpen: Bool) {
         if isOpen { count += 1 } else if contains(id) { count -= 1 }
-        changed[key(id)] = isOpen
+        changed[rules.key(id)] = isOpen
     }
 }
 

@@ -296,9 +296,10 @@ package struct WorkflowTaskPart: RunPart {
         run.state.nextAttempt = 1
         run.state.sticky = request.stickyQueue
         var outcome = CommandOutcome()
-        let messages = request.messagesByID
+        let rules = change.rules
+        let messages = request.messagesByID(rules)
         for command in request.commands where run.isRunning {
-            if let message = command.messageID.flatMap({ messages[$0] }) {
+            if let message = command.messageID.flatMap({ messages[rules.key(ofUpdate: $0)] }) {
                 run.updates.apply(message, &change)
             } else {
                 run.commands.apply(command, completedID, &outcome, &change)
@@ -306,7 +307,7 @@ package struct WorkflowTaskPart: RunPart {
         }
         if outcome.changesRequest { run.didChangeRequest() }
         run.outbox.nameFunctions(completion.functions)
-        for message in request.messagesWithoutCommand { run.updates.apply(message, &change) }
+        for message in request.messagesWithoutCommand(rules) { run.updates.apply(message, &change) }
         let isExtended = request.forceCreateNewWorkflowTask && change.rules.extendsTasks
         // An update that the worker ignores would end the backoff of one retry or cron run after the other.
         if run.isRunning ? !isExtended : run.successor.map({ $0.initiator != .workflow }) == true {
@@ -421,21 +422,22 @@ extension Temporal.RespondWorkflowTaskCompletedRequest {
     }
 
     /// Among messages with the same id, the first one wins.
-    fileprivate var messagesByID: [String: Temporal.Message] {
-        messages.isEmpty ? [:] : Dictionary(messages.map { ($0.id, $0) }) { first, _ in first }
+    fileprivate func messagesByID(_ rules: Rules) -> [IDKey: Temporal.Message] {
+        messages.isEmpty ? [:] : Dictionary(messages.map { (rules.key(ofUpdate: $0.id), $0) }) { first, _ in first }
     }
 
     /// The commands decide the order in which messages are applied.
     fileprivate func checkedMessages(_ rules: Rules) -> [Temporal.Message] {
         guard messages.count > 1, rules.ordersUpdateAnswers else { return messages }
-        let byID = messagesByID
-        return commands.compactMap { $0.messageID.flatMap { byID[$0] } } + messagesWithoutCommand
+        let byID = messagesByID(rules)
+        return commands.compactMap { $0.messageID.flatMap { byID[rules.key(ofUpdate: $0)] } }
+            + messagesWithoutCommand(rules)
     }
 
-    fileprivate var messagesWithoutCommand: [Temporal.Message] {
+    fileprivate func messagesWithoutCommand(_ rules: Rules) -> [Temporal.Message] {
         guard !messages.isEmpty else { return [] }
-        let named = Set(commands.compactMap(\.messageID))
-        return messages.filter { !named.contains($0.id) }
+        let named = Set(commands.compactMap(\.messageID).map(rules.key(ofUpdate:)))
+        return messages.filter { !named.contains(rules.key(ofUpdate: $0.id)) }
     }
 }
 

@@ -95,7 +95,7 @@ struct CopyPlanner {
         }
         var (next, counts): (RunSteps?, Bool) = (own, counts)
         var undoers: [String: String] = [:]
-        var children: [String: String] = [:]
+        var children: [UTF8Key: String] = [:]
         // A reset forgets steps, but does not undo them. It keeps their keys, so a later compensation counts for them.
         while let steps = next {
             counts = counts || steps.recordsCompensations
@@ -106,7 +106,7 @@ struct CopyPlanner {
             if counts { add(steps, undoers, to: &plan) }
             for step in steps.all where !counts && step.isCall && step.outcome != .failed { plan.add(.forgotten, step) }
             for step in steps.all where step.outcome != .completed {
-                if let child = step.child { children[child.workflowID] = counts ? step.name : "" }
+                if let child = step.child { children[UTF8Key(child.workflowID)] = counts ? step.name : "" }
             }
             guard let baseID = steps.baseRunID else { break }
             next = try hasRoom ? family.run(baseID, of: id).map { try read($0) } : nil
@@ -116,7 +116,7 @@ struct CopyPlanner {
         }
         var rest = children.ordered { $0.key < $1.key }[...]
         while hasRoom, level < RepairPlanner.repairedLevelCountMax, let (child, title) = rest.popFirst() {
-            let effects = try effects(ofChild: child, title: title, level: level + 1)
+            let effects = try effects(ofChild: child.text, title: title, level: level + 1)
             plan.include(effects)
             plan.add(risks: effects.risks, against: effects.brokenConditions)
             if !effects.obstacle.isEmpty { plan.refuse(effects.obstacle) }

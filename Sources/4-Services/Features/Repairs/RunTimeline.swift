@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngine
 import RaftoralModel
 import RaftoralTemporalMessages
@@ -55,7 +56,7 @@ struct RunTimeline {
     private(set) var replayError: String?
     private var next = Task(eventID: 0, newsIDs: [])
     private var timerIndexes: [Int64: Int] = [:]
-    private var updateIndexes: [String: Int] = [:]
+    private var updateIndexes: [UTF8Key: Int] = [:]
 
     /// - Parameter record: what the event is in a Swift run.
     mutating func read(_ whole: Temporal.HistoryEvent, _ id: Int64, _ record: HistoryEvent?) {
@@ -159,8 +160,8 @@ struct RunTimeline {
     }
 
     private mutating func index(ofUpdate updateID: String, request: [UInt8], _ id: Int64) -> Int {
-        if let index = updateIndexes[updateID] { return index }
-        updateIndexes[updateID] = updates.count
+        if let index = updateIndexes[UTF8Key(updateID)] { return index }
+        updateIndexes[UTF8Key(updateID)] = updates.count
         updates.append(Update(name: FunctionUpdate(request).name, eventID: id))
         return updates.count - 1
     }

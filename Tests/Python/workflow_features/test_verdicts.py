@@ -318,6 +318,18 @@ def begin_child(parent, name, *make_commands):
     return child
 
 
+def test_a_copy_is_judged_by_both_children_whose_ids_unicode_calls_equivalent(order):
+    order.start()
+    begin_child(order, "\u00e9", lambda _: command("fail_workflow_execution", failure=DOWN))
+    order.history(having="child_workflow_execution_failed")
+    second = begin_child(order, "e\u0301", lambda run: step(run, "wire"))
+    second.finish(second.activity_task())
+    second.give_up()
+    order.terminate()
+    plan = order.repairs.PlanCopy(pb.PlanCopyRequest(workflow_id=order.name)).plan
+    assert "actsOnce" in plan.broken_conditions and "wire" in plan.obstacle
+
+
 @pytest.mark.parametrize("options", [PAUSING, TWICE], ids=["single", "keyed"])
 def test_a_reset_is_judged_by_the_descendants_that_it_would_start_again(order, options):
     order.start()

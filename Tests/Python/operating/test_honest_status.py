@@ -132,6 +132,22 @@ def test_only_a_node_that_was_refused_yields_to_a_rival(processes):
     wait_for("readiness", lambda: metric(node, "raftoral_node_ready"))
 
 
+def test_lost_attempts_are_chosen_by_the_exact_id(processes):
+    [node] = processes.cluster(1)
+    twins = "caf\u00e9", "cafe\u0301"
+    for name in twins:
+        player = Player(node.channel, name)
+        player.run(player.schedule("1"))
+        player.activity_task()
+    assert processes.run("backup", "--out", "backup", "--address", node.address)[0] == 0
+    node.end()
+    assert processes.run("restore", "--from", "backup", "--data-dir", "restored", "--address", node.address)[0] == 0
+    node = processes.node("--data-dir", "restored", port=node.port).wait_until_running()
+    for name in twins:
+        listed = processes.run("activity", "lost", "--workflow", name, "-o", "json", "--address", node.address)[1]
+        assert [attempt["workflowID"] for attempt in json.loads(listed)["attempts"]] == [name]
+
+
 def test_lost_attempts_show_by_their_activity_and_as_in_doubt_once_they_pause(processes):
     [node] = processes.cluster(1)
 

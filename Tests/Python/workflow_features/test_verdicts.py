@@ -318,6 +318,16 @@ def begin_child(parent, name, *make_commands):
     return child
 
 
+def test_a_compensation_undoes_no_other_step_whose_id_unicode_calls_equivalent(order):
+    begin(order, step(order, "\u00e9"), step(order, "e\u0301"))
+    for _ in range(2):
+        order.finish(order.activity_task())
+    order.decide(step(order, "undo refund", input={"payloads": [{"metadata": {"undoes": "\u00e9#1".encode()}}]}))
+    order.finish(order.activity_task())
+    order.give_up()
+    assert "new keys: step e\u0301." in order.repairs.PlanCopy(pb.PlanCopyRequest(workflow_id=order.name)).plan.obstacle
+
+
 def test_a_copy_is_judged_by_both_children_whose_ids_unicode_calls_equivalent(order):
     order.start()
     begin_child(order, "\u00e9", lambda _: command("fail_workflow_execution", failure=DOWN))

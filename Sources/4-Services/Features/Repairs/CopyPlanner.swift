@@ -94,14 +94,14 @@ struct CopyPlanner {
             )
         }
         var (next, counts): (RunSteps?, Bool) = (own, counts)
-        var undoers: [String: String] = [:]
+        var undoers: [UTF8Key: String] = [:]
         var children: [UTF8Key: String] = [:]
         // A reset forgets steps, but does not undo them. It keeps their keys, so a later compensation counts for them.
         while let steps = next {
             counts = counts || steps.recordsCompensations
             for step in steps.all where step.isCompensation && step.outcome == .completed {
                 plan.add(.compensated, step)
-                undoers[step.undoneKey] = step.name
+                undoers[UTF8Key(step.undoneKey)] = step.name
             }
             if counts { add(steps, undoers, to: &plan) }
             for step in steps.all where !counts && step.isCall && step.outcome != .failed { plan.add(.forgotten, step) }
@@ -128,7 +128,7 @@ struct CopyPlanner {
     }
 
     /// - Parameter undoers: the names of completed compensations, by the ids of their steps.
-    private func add(_ steps: RunSteps, _ undoers: [String: String], to plan: inout RepairPlan) {
+    private func add(_ steps: RunSteps, _ undoers: [UTF8Key: String], to plan: inout RepairPlan) {
         let compensatedKeys = Set(
             steps.all.filter { $0.isUndoingCall && $0.outcome == .completed }.compactMap {
                 ObjectID.text(ofCall: $0.key)
@@ -142,7 +142,7 @@ struct CopyPlanner {
                     "The copy fails if it starts a child with a used id: \(step.key). Deploy the option reuse first. The cluster cannot see that, so it will still ask."
                 )
             }
-            if step.kind == .activity || step.kind == .step, let undoer = undoers[step.key] {
+            if step.kind == .activity || step.kind == .step, let undoer = undoers[UTF8Key(step.key)] {
                 plan.add(.undone, RepeatedStep(kind: "step", name: "\(step.name) (by \(undoer))", count: 1))
             } else if step.kind != .cancellation, step.kind != .child || step.outcome == .completed {
                 let kind = step.kind == .activity ? "step" : step.kind == .child ? "child" : step.kind.rawValue

@@ -73,8 +73,8 @@ extension ActivityCommand {
                     continue
                 }
                 all += page.attempts.filter {
-                    workflow ?? $0.workflowID == $0.workflowID && id ?? $0.activityID == $0.activityID
-                        && type ?? $0.activityType == $0.activityType
+                    workflow?.isExactly($0.workflowID) != false && id?.isExactly($0.activityID) != false
+                        && type?.isExactly($0.activityType) != false
                 }
                 guard page.nextIndex > request.afterIndex else { return all }
                 request.afterIndex = page.nextIndex

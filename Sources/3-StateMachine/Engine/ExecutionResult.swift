@@ -48,6 +48,8 @@ public enum ExecutionResult: Equatable, Sendable {
     case started(LogIndex, runID: String, isNew: Bool, task: TaskToken? = nil)
     /// The run has the update, or has had it before.
     case updating(LogIndex)
+    /// This run of the workflow id has accepted the update in another cluster.
+    case updatedBeforeImport(runID: String)
     case done
     /// The task is handed out under this token.
     case task(TaskToken)

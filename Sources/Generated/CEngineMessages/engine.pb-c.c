@@ -12480,7 +12480,7 @@ const ProtobufCMessageDescriptor raftoral__engine__forget_update__descriptor =
   (ProtobufCMessageInit) raftoral__engine__forget_update__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__earlier_update__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__earlier_update__field_descriptors[4] =
 {
   {
     "fingerprint",
@@ -12518,16 +12518,29 @@ static const ProtobufCFieldDescriptor raftoral__engine__earlier_update__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_id",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EarlierUpdate, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__earlier_update__field_indices_by_name[] = {
   2,   /* field[2] = asked_milliseconds */
   0,   /* field[0] = fingerprint */
   1,   /* field[1] = run */
+  3,   /* field[3] = run_id */
 };
 static const ProtobufCIntRange raftoral__engine__earlier_update__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__earlier_update__descriptor =
 {
@@ -12537,7 +12550,7 @@ const ProtobufCMessageDescriptor raftoral__engine__earlier_update__descriptor =
   "Raftoral__Engine__EarlierUpdate",
   "raftoral.engine",
   sizeof(Raftoral__Engine__EarlierUpdate),
-  3,
+  4,
   raftoral__engine__earlier_update__field_descriptors,
   raftoral__engine__earlier_update__field_indices_by_name,
   1,  raftoral__engine__earlier_update__number_ranges,

@@ -1320,7 +1320,7 @@ const ProtobufCMessageDescriptor raftoral__engine__import_run__descriptor =
   (ProtobufCMessageInit) raftoral__engine__import_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__import_content__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__engine__import_content__field_descriptors[5] =
 {
   {
     "state",
@@ -1370,9 +1370,22 @@ static const ProtobufCFieldDescriptor raftoral__engine__import_content__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "recent_requests",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ImportContent, recent_requests),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__import_content__field_indices_by_name[] = {
   1,   /* field[1] = history */
+  4,   /* field[4] = recent_requests */
   2,   /* field[2] = source_description */
   0,   /* field[0] = state */
   3,   /* field[3] = state_version */
@@ -1380,7 +1393,7 @@ static const unsigned raftoral__engine__import_content__field_indices_by_name[] 
 static const ProtobufCIntRange raftoral__engine__import_content__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__import_content__descriptor =
 {
@@ -1390,7 +1403,7 @@ const ProtobufCMessageDescriptor raftoral__engine__import_content__descriptor =
   "Raftoral__Engine__ImportContent",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ImportContent),
-  4,
+  5,
   raftoral__engine__import_content__field_descriptors,
   raftoral__engine__import_content__field_indices_by_name,
   1,  raftoral__engine__import_content__number_ranges,

@@ -52,6 +52,96 @@ void   raftoral__transferred_run__free_unpacked
   assert(message->base.descriptor == &raftoral__transferred_run__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__recent_requests__init
+                     (Raftoral__RecentRequests         *message)
+{
+  static const Raftoral__RecentRequests init_value = RAFTORAL__RECENT_REQUESTS__INIT;
+  *message = init_value;
+}
+size_t raftoral__recent_requests__get_packed_size
+                     (const Raftoral__RecentRequests *message)
+{
+  assert(message->base.descriptor == &raftoral__recent_requests__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__recent_requests__pack
+                     (const Raftoral__RecentRequests *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__recent_requests__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__recent_requests__pack_to_buffer
+                     (const Raftoral__RecentRequests *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__recent_requests__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RecentRequests *
+       raftoral__recent_requests__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RecentRequests *)
+     protobuf_c_message_unpack (&raftoral__recent_requests__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__recent_requests__free_unpacked
+                     (Raftoral__RecentRequests *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__recent_requests__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__recent_update__init
+                     (Raftoral__RecentUpdate         *message)
+{
+  static const Raftoral__RecentUpdate init_value = RAFTORAL__RECENT_UPDATE__INIT;
+  *message = init_value;
+}
+size_t raftoral__recent_update__get_packed_size
+                     (const Raftoral__RecentUpdate *message)
+{
+  assert(message->base.descriptor == &raftoral__recent_update__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__recent_update__pack
+                     (const Raftoral__RecentUpdate *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__recent_update__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__recent_update__pack_to_buffer
+                     (const Raftoral__RecentUpdate *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__recent_update__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RecentUpdate *
+       raftoral__recent_update__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RecentUpdate *)
+     protobuf_c_message_unpack (&raftoral__recent_update__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__recent_update__free_unpacked
+                     (Raftoral__RecentUpdate *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__recent_update__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__transferred_object__init
                      (Raftoral__TransferredObject         *message)
 {
@@ -1177,7 +1267,7 @@ void   raftoral__import_setting_response__free_unpacked
   assert(message->base.descriptor == &raftoral__import_setting_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__transferred_run__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__transferred_run__field_descriptors[12] =
 {
   {
     "workflow_id",
@@ -1311,6 +1401,18 @@ static const ProtobufCFieldDescriptor raftoral__transferred_run__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "recent_requests",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TransferredRun, recent_requests),
+    &raftoral__recent_requests__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__transferred_run__field_indices_by_name[] = {
   4,   /* field[4] = buffered_events */
@@ -1320,6 +1422,7 @@ static const unsigned raftoral__transferred_run__field_indices_by_name[] = {
   9,   /* field[9] = object */
   10,   /* field[10] = object_state */
   6,   /* field[6] = parent_is_fenced */
+  11,   /* field[11] = recent_requests */
   1,   /* field[1] = run_id */
   7,   /* field[7] = source_namespace */
   5,   /* field[5] = stage */
@@ -1328,7 +1431,7 @@ static const unsigned raftoral__transferred_run__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__transferred_run__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor =
 {
@@ -1338,11 +1441,152 @@ const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor =
   "Raftoral__TransferredRun",
   "raftoral",
   sizeof(Raftoral__TransferredRun),
-  11,
+  12,
   raftoral__transferred_run__field_descriptors,
   raftoral__transferred_run__field_indices_by_name,
   1,  raftoral__transferred_run__number_ranges,
   (ProtobufCMessageInit) raftoral__transferred_run__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__recent_requests__field_descriptors[4] =
+{
+  {
+    "signal_ids",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__RecentRequests, n_signal_ids),
+    offsetof(Raftoral__RecentRequests, signal_ids),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "updates",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__RecentRequests, n_updates),
+    offsetof(Raftoral__RecentRequests, updates),
+    &raftoral__recent_update__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "earlier_updates",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__RecentRequests, n_earlier_updates),
+    offsetof(Raftoral__RecentRequests, earlier_updates),
+    &raftoral__recent_update__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "held_milliseconds",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RecentRequests, held_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__recent_requests__field_indices_by_name[] = {
+  2,   /* field[2] = earlier_updates */
+  3,   /* field[3] = held_milliseconds */
+  0,   /* field[0] = signal_ids */
+  1,   /* field[1] = updates */
+};
+static const ProtobufCIntRange raftoral__recent_requests__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__recent_requests__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RecentRequests",
+  "RecentRequests",
+  "Raftoral__RecentRequests",
+  "raftoral",
+  sizeof(Raftoral__RecentRequests),
+  4,
+  raftoral__recent_requests__field_descriptors,
+  raftoral__recent_requests__field_indices_by_name,
+  1,  raftoral__recent_requests__number_ranges,
+  (ProtobufCMessageInit) raftoral__recent_requests__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__recent_update__field_descriptors[3] =
+{
+  {
+    "fingerprint",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RecentUpdate, fingerprint),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "asked_milliseconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RecentUpdate, asked_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_uuid",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RecentUpdate, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__recent_update__field_indices_by_name[] = {
+  1,   /* field[1] = asked_milliseconds */
+  0,   /* field[0] = fingerprint */
+  2,   /* field[2] = run_uuid */
+};
+static const ProtobufCIntRange raftoral__recent_update__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__recent_update__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RecentUpdate",
+  "RecentUpdate",
+  "Raftoral__RecentUpdate",
+  "raftoral",
+  sizeof(Raftoral__RecentUpdate),
+  3,
+  raftoral__recent_update__field_descriptors,
+  raftoral__recent_update__field_indices_by_name,
+  1,  raftoral__recent_update__number_ranges,
+  (ProtobufCMessageInit) raftoral__recent_update__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__transferred_object__field_descriptors[9] =

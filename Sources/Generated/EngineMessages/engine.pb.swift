@@ -3397,13 +3397,17 @@ extension ExecutionCommand.ForgetUpdate: ProtobufMapped {
 public struct EarlierUpdate: ComparedByEncoding {
     /// Of its id.
     public var fingerprint: UInt64
+    /// 0 if an import has brought it.
     public var run: LogIndex
     public var askedMilliseconds: Int64
+    /// Instead of `run`.
+    public var runID: String
 
-    public init(fingerprint: UInt64 = 0, run: LogIndex = 0, askedMilliseconds: Int64 = 0) {
+    public init(fingerprint: UInt64 = 0, run: LogIndex = 0, askedMilliseconds: Int64 = 0, runID: String = "") {
         self.fingerprint = fingerprint
         self.run = run
         self.askedMilliseconds = askedMilliseconds
+        self.runID = runID
     }
 }
 
@@ -3424,11 +3428,13 @@ extension EarlierUpdate: ProtobufMessage {
         self.init(
             fingerprint: raw.pointee.fingerprint,
             run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.EarlierUpdate.run"),
-            askedMilliseconds: raw.pointee.asked_milliseconds)
+            askedMilliseconds: raw.pointee.asked_milliseconds,
+            runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.EarlierUpdate.run_id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.runID.isEmpty { writer.text(4, self.runID) }
         if self.askedMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.askedMilliseconds)) }
         if self.run.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.run.rawValue)) }
         if self.fingerprint != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.fingerprint)) }

@@ -78,6 +78,8 @@ package enum AllMessages {
         DecideLostAttemptRequest.self,
         DecideLostAttemptResponse.self,
         TransferredRun.self,
+        RecentRequests.self,
+        RecentUpdate.self,
         TransferredObject.self,
         ImportRecord.self,
         NamespaceGate.self,

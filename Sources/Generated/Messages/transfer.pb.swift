@@ -228,8 +228,9 @@ public struct TransferredRun: WireMessage {
     public var object: Optional<TransferredObject>
     /// Temporal.api.common.v1.Payloads. A state has this instead of a history and a description.
     public var objectState: [UInt8]
+    public var recentRequests: Optional<RecentRequests>
 
-    public init(workflowID: String = "", runID: String = "", history: [UInt8] = [], description: [UInt8] = [], bufferedEvents: [UInt8] = [], stage: HoldStage = .unspecified, parentIsFenced: Bool = false, sourceNamespace: String = "", heldMilliseconds: Int64 = 0, object: TransferredObject? = nil, objectState: [UInt8] = []) {
+    public init(workflowID: String = "", runID: String = "", history: [UInt8] = [], description: [UInt8] = [], bufferedEvents: [UInt8] = [], stage: HoldStage = .unspecified, parentIsFenced: Bool = false, sourceNamespace: String = "", heldMilliseconds: Int64 = 0, object: TransferredObject? = nil, objectState: [UInt8] = [], recentRequests: RecentRequests? = nil) {
         self.workflowID = workflowID
         self.runID = runID
         self.history = history
@@ -241,6 +242,7 @@ public struct TransferredRun: WireMessage {
         self.heldMilliseconds = heldMilliseconds
         self.object = object
         self.objectState = objectState
+        self.recentRequests = recentRequests
     }
 }
 
@@ -269,11 +271,13 @@ extension TransferredRun: ProtobufMessage {
             sourceNamespace: try FieldReader.text(raw.pointee.source_namespace, "raftoral.TransferredRun.source_namespace"),
             heldMilliseconds: raw.pointee.held_milliseconds,
             object: try FieldReader.message(raw.pointee.object),
-            objectState: FieldReader.bytes(raw.pointee.object_state))
+            objectState: FieldReader.bytes(raw.pointee.object_state),
+            recentRequests: try FieldReader.message(raw.pointee.recent_requests))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.recentRequests { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
         if !self.objectState.isEmpty { writer.bytes(11, self.objectState) }
         if let value = self.object { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
         if self.heldMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.heldMilliseconds)) }
@@ -285,6 +289,97 @@ extension TransferredRun: ProtobufMessage {
         if !self.history.isEmpty { writer.bytes(3, self.history) }
         if !self.runID.isEmpty { writer.text(2, self.runID) }
         if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
+    }
+}
+
+/// How a run recognizes retried requests, as far as its history does not say so. A cluster below protocol level 10 ignores it.
+public struct RecentRequests: WireMessage {
+    /// The request ids of signals to earlier runs, oldest first.
+    public var signalIDs: [String]
+    /// Its own, while their callers may retry them.
+    public var updates: [RecentUpdate]
+    /// Those of earlier runs, oldest first.
+    public var earlierUpdates: [RecentUpdate]
+    /// Of a held run: when the hold began.
+    public var heldMilliseconds: Int64
+
+    public init(signalIDs: [String] = [], updates: [RecentUpdate] = [], earlierUpdates: [RecentUpdate] = [], heldMilliseconds: Int64 = 0) {
+        self.signalIDs = signalIDs
+        self.updates = updates
+        self.earlierUpdates = earlierUpdates
+        self.heldMilliseconds = heldMilliseconds
+    }
+}
+
+extension RecentRequests: ProtobufMessage {
+    public typealias Raw = Raftoral__RecentRequests
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__recent_requests__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RecentRequests" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__recent_requests__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            signalIDs: try FieldReader.list(raw.pointee.n_signal_ids, raw.pointee.signal_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RecentRequests.signal_ids") },
+            updates: try FieldReader.list(raw.pointee.n_updates, raw.pointee.updates) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RecentRequests.updates") },
+            earlierUpdates: try FieldReader.list(raw.pointee.n_earlier_updates, raw.pointee.earlier_updates) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RecentRequests.earlier_updates") },
+            heldMilliseconds: raw.pointee.held_milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.heldMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.heldMilliseconds)) }
+        for element in self.earlierUpdates.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        for element in self.updates.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        for element in self.signalIDs.reversed() { writer.text(1, element) }
+    }
+}
+
+public struct RecentUpdate: WireMessage {
+    /// Of its id.
+    public var fingerprint: UInt64
+    public var askedMilliseconds: Int64
+    /// Of the earlier run that has accepted it; empty: that run has expired, or was deleted.
+    public var runUUID: String
+
+    public init(fingerprint: UInt64 = 0, askedMilliseconds: Int64 = 0, runUUID: String = "") {
+        self.fingerprint = fingerprint
+        self.askedMilliseconds = askedMilliseconds
+        self.runUUID = runUUID
+    }
+}
+
+extension RecentUpdate: ProtobufMessage {
+    public typealias Raw = Raftoral__RecentUpdate
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__recent_update__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RecentUpdate" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__recent_update__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            fingerprint: raw.pointee.fingerprint,
+            askedMilliseconds: raw.pointee.asked_milliseconds,
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.RecentUpdate.run_uuid"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.runUUID.isEmpty { writer.text(3, self.runUUID) }
+        if self.askedMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.askedMilliseconds)) }
+        if self.fingerprint != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.fingerprint)) }
     }
 }
 

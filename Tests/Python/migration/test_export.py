@@ -23,6 +23,7 @@ from support.grpc_proxy import Proxy
 from support.nodes import Processes, wait_for
 from support.reference_data import REPOSITORY
 from support.temporal_player import command, payloads
+from temporal_api.temporal_scenes import answer_update, update_messages, update_request
 
 
 @pytest.fixture(scope="module")
@@ -92,6 +93,60 @@ def test_a_copy_has_the_same_histories_and_arrives_held(old, new):
     assert any(event.HasField("workflow_execution_signaled_event_attributes") for event in new.events("busy"))
     assert new.holds("busy") and new.pauses("Nightly")
     assert not old.holds("busy") and not old.pauses("Nightly")
+
+
+def send_update(player, update_id):
+    call = player.begin("UpdateWorkflowExecution", **update_request(player, update_id, until="COMPLETED"))
+    task = player.task()
+    answer_update(player, task, update_messages(task, "accept", "answer"))
+    return call.response()
+
+
+def continue_as_new(player):
+    player.signal()
+    player.complete(player.task(), command("continue_as_new_workflow_execution"))
+    player.complete(player.task())
+
+
+@pytest.mark.parametrize("out", ["move.jsonl", "folder"])
+def test_retries_act_once_across_a_move_and_continue_as_new(processes, old, new, out):
+    earlier, own = str(uuid.uuid4()), str(uuid.uuid4())
+    old["wallet"].run()
+    responses = {earlier: send_update(old["wallet"], earlier)}
+    old["wallet"].signal(request_id="deposit")
+    continue_as_new(old["wallet"])
+    responses[own] = send_update(old["wallet"], own)
+
+    def retry_all(side):
+        wallet, before = side["wallet"], side.events("wallet")
+        wallet.signal(request_id="deposit")
+        for update_id, response in responses.items():
+            again = wallet.call("UpdateWorkflowExecution", within=10, **update_request(wallet, update_id, until="COMPLETED"))
+            assert (again.outcome, again.update_ref) == (response.outcome, response.update_ref)
+        assert side.events("wallet") == before
+
+    old.run("export", "--move", "--out", out)
+    new.take(out)
+    retry_all(new)
+    continue_as_new(new["wallet"])
+    retry_all(new)
+
+    new.run("export", "--move", "--out", "second.jsonl")
+    last = Side(processes, processes.node("--bootstrap").wait_until_running(), old.namespace)
+    last.take("second.jsonl")
+    retry_all(last)
+
+
+def test_a_retried_update_is_refused_if_its_run_has_not_moved(old, new):
+    update_id = str(uuid.uuid4())
+    first = old["wallet"].run().run_id
+    send_update(old["wallet"], update_id)
+    continue_as_new(old["wallet"])
+    old.run("export", "--query", "ExecutionStatus = 'Running'", "--out", "running.jsonl")
+    new.take("running.jsonl")
+    new.run("import", "--held", "release", "--yes")
+    refusal = new["wallet"].attempt("UpdateWorkflowExecution", within=10, **update_request(new["wallet"], update_id))
+    assert refusal.code == grpc.StatusCode.FAILED_PRECONDITION and f"run {first} has accepted update" in refusal.message
 
 
 def test_a_pause_that_a_repair_has_ended_stays_ended(old, new):

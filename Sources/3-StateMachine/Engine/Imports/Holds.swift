@@ -46,6 +46,7 @@ package struct HoldPart: RunPart {
     }
 
     func release(_ change: inout Change) {
+        run.updates.expectRepetitions(afterHoldSince: current?.heldMilliseconds ?? 0, change)
         clear()
         if run.workflowTask.phase == .queued { change.effects.append(.workflowTaskQueued(run.id.index)) }
         // No worker could take an attempt or send a heartbeat meanwhile, so those timeouts begin again.

@@ -34,6 +34,8 @@ extension Rules {
     var replaysAdmissionsOnce: Bool { isLevel10 }
     /// Update ids differ if their bytes do. Before: rebuilt runs, a task's commands and Swift's answers mixed up equivalent ones.
     var separatesEquivalentUpdates: Bool { isLevel10 }
+    /// A run recognizes retries after its import, and however long it was held. Before: those for earlier runs acted again.
+    var movesRecentRequests: Bool { isLevel10 }
     /// One entry can store a result and the decisions after it. Before: the call was refused.
     package var finishesSteps: Bool { isLevel10 }
 }

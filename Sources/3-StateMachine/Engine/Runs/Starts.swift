@@ -34,9 +34,9 @@ package struct RunStarts {
                 return .started(last.id.index, runID: last.state.runID, isNew: false)
             }
             if let updateID = start.update?.request?.meta?.updateID, !change.injectedBugs.forgetsInterruptedUpdates,
-                let taker = last.updates.endedRun(thatTook: updateID, ofAnyAge: start.followsTimeGap, change)
+                let repeated = last.updates.endedRun(thatTook: updateID, ofAnyAge: start.followsTimeGap, change)
             {
-                return .updating(taker)
+                return repeated
             }
             if let signal = start.signal, last.signals.knows(signal.requestID, engine.rules) {
                 reached("a start repeats a signal that the last run knows")

@@ -22,18 +22,18 @@ extension UpdatePart {
     }
 
     /// Returns nil unless this run or an earlier one has accepted the update and has ended, and its caller may not know that.
-    func endedRun(thatTook updateID: String, ofAnyAge: Bool, _ change: borrowing Change) -> LogIndex? {
+    func endedRun(thatTook updateID: String, ofAnyAge: Bool, _ change: borrowing Change) -> ExecutionResult? {
         guard !run.isRunning || !run.state.earlierUpdates.isEmpty else { return nil }
         let now = ofAnyAge ? 0 : change.now
         if let index = updateIndex(of: updateID, change.rules) {
-            return !run.isRunning && remembered(all[index])?.isRecent(at: now) == true ? run.id.index : nil
+            return !run.isRunning && remembered(all[index])?.isRecent(at: now) == true ? .updating(run.id.index) : nil
         }
         let fingerprint = Self.fingerprint(of: updateID)
         guard let earlier = run.state.earlierUpdates.last(where: { $0.fingerprint == fingerprint }),
             earlier.isRecent(at: now)
         else { return nil }
         reached("a repeated update finds the earlier run that has taken it")
-        return earlier.run
+        return earlier.runID.isEmpty ? .updating(earlier.run) : .updatedBeforeImport(runID: earlier.runID)
     }
 
     func pass(toNextRun next: inout ExecutionState, _ change: borrowing Change) {
@@ -46,7 +46,7 @@ extension UpdatePart {
 
     /// The run of a reset stands for the runs that it replaces. It has their updates, or the operator has excluded them.
     func takeCallers(of replaced: [Execution]) {
-        let indexes = Set(replaced.map(\.id.index))
+        let (indexes, runIDs) = (Set(replaced.map(\.id.index)), Set(replaced.map(\.state.runID)))
         let times = Dictionary(
             run.state.earlierUpdates.map { ($0.fingerprint, $0.askedMilliseconds) }, uniquingKeysWith: max)
         let own = all.map { Self.fingerprint(of: $0.updateID) }
@@ -54,7 +54,20 @@ extension UpdatePart {
             if let time = times[fingerprint] { run.state.updates[index].askedMilliseconds = time }
         }
         let known = Set(own)
-        run.state.earlierUpdates.removeAll { indexes.contains($0.run) || known.contains($0.fingerprint) }
+        run.state.earlierUpdates.removeAll {
+            ($0.runID.isEmpty ? indexes.contains($0.run) : runIDs.contains($0.runID)) || known.contains($0.fingerprint)
+        }
+    }
+
+    /// A held run refuses retries, so the time for them begins again at its release.
+    func expectRepetitions(afterHoldSince held: Int64, _ change: borrowing Change) {
+        guard change.rules.movesRecentRequests, held > 0 else { return }
+        for (index, update) in all.enumerated() where remembered(update)?.isRecent(at: held) == true {
+            expectRepetition(at: index, change)
+        }
+        for (index, earlier) in run.state.earlierUpdates.enumerated() where earlier.isRecent(at: held) {
+            run.state.earlierUpdates[index].askedMilliseconds = change.now
+        }
     }
 
     fileprivate func forget(_ updateID: String, takenBy taker: LogIndex, _ rules: Rules) {
@@ -62,17 +75,17 @@ extension UpdatePart {
             run.state.updates[index].askedMilliseconds = 0
         }
         let fingerprint = Self.fingerprint(of: updateID)
-        run.state.earlierUpdates.removeAll { $0.run == taker && $0.fingerprint == fingerprint }
+        run.state.earlierUpdates.removeAll { ($0.run == taker || !$0.runID.isEmpty) && $0.fingerprint == fingerprint }
     }
 
-    private func remembered(_ update: WorkflowUpdate) -> EarlierUpdate? {
+    func remembered(_ update: WorkflowUpdate) -> EarlierUpdate? {
         guard update.acceptedEventID > 0, update.askedMilliseconds > 0 else { return nil }
         return EarlierUpdate(
             fingerprint: Self.fingerprint(of: update.updateID), run: run.id.index,
             askedMilliseconds: update.askedMilliseconds)
     }
 
-    private static func fingerprint(of updateID: String) -> UInt64 {
+    static func fingerprint(of updateID: String) -> UInt64 {
         var hash = StableHash()
         hash.add(updateID)
         return hash.mixed
@@ -80,7 +93,7 @@ extension UpdatePart {
 }
 
 extension EarlierUpdate {
-    fileprivate func isRecent(at now: Int64) -> Bool {
+    func isRecent(at now: Int64) -> Bool {
         now < askedMilliseconds.saturatingSum(UpdatePart.rememberedUpdateMillisecondsMax)
     }
 }

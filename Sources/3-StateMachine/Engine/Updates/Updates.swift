@@ -477,10 +477,10 @@ extension ExecutionCommand.Update: AnyLevelCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let updateID = request.request?.meta?.updateID ?? ""
-        if let taker = try engine.find(request.workflowExecution).updates.endedRun(
+        if let repeated = try engine.find(request.workflowExecution).updates.endedRun(
             thatTook: updateID, ofAnyAge: followsTimeGap, change)
         {
-            return .updating(taker)
+            return repeated
         }
         let run = try engine.find(request.workflowExecution, chain: request.firstExecutionRunID)
         if !run.updates.knows(updateID, engine.rules) { try engine.requireSpace(change) }

@@ -172,8 +172,10 @@ final class ExportPage {
             for event in run.state.bufferedEvents where run.isRunning {
                 result.bufferedEvents.appendField(HistoryField.events, event.encoded())
             }
+            result.recentRequests = try RecentRequests(of: run, runID: runID)
             let byteCount =
                 result.description.count + result.bufferedEvents.count + (result.object?.encoded().count ?? 0)
+                + (result.recentRequests?.encoded().count ?? 0)
             guard byteCount <= Self.descriptionByteCountMax else {
                 return
                     "its description and buffered events exceed \(Self.descriptionByteCountMax) bytes: let its tasks end"
@@ -196,6 +198,12 @@ final class ExportPage {
         }
         return losesMessage
             ? "it has ended with a message to another workflow, which only its own cluster can deliver" : nil
+    }
+
+    private func runID(of index: LogIndex) throws(StorageError) -> String? {
+        try search.database.first("SELECT run_id FROM run_states WHERE run = ?", [.number(index.rawValue)]) {
+            $0.text(0)
+        }
     }
 
     /// The next events of the run at `position` that fit into the page. An empty page takes one of any size.

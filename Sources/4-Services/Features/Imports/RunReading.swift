@@ -72,7 +72,8 @@ struct RunReading: Sendable {
                 ExecutionCommand.importing(
                     state, history: history, description: run.description,
                     stage: RunStage(rawValue: run.stage.rawValue), epoch: epoch, pieceID: pieceID,
-                    byteCountMax: pieceByteCount, stateVersion: run.object?.stateVersion ?? ""))
+                    byteCountMax: pieceByteCount, stateVersion: run.object?.stateVersion ?? "",
+                    recent: run.recentRequests))
         }
         return change
     }

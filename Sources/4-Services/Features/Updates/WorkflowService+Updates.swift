@@ -45,17 +45,21 @@ extension WorkflowService {
         ) {
             send(update, to: $0, call)
         } applied: { result in
-            guard case .updating(let taker) = result else { return call.fail(CommandError.unreadable) }
-            runs.find(.index(taker), in: namespace, for: call) { run in
-                guard !answer(update, of: run, call) else { return }
-                runs.wait(for: run, followsChanges: true, call) { run, rejection in
-                    guard let rejection, rejection.updateID.isExactly(update.meta?.updateID ?? ""),
-                        let failure = rejection.failure
-                    else { return answer(update, of: run, call) }
-                    call.respond(UpdateOutcome(Temporal.Outcome(value: .failure(failure)).encoded()).response)
-                    return true
-                }
+            let calls = UpdateCalls(workflows: workflows, namespace: namespace)
+            calls.findTaker(of: update.meta?.updateID ?? "", in: run.request.workflowID, by: result, call) { taker in
+                runs.find(.index(taker), in: namespace, for: call) { awaitAnswer(to: update, of: $0, call) }
             }
+        }
+    }
+
+    private func awaitAnswer(to update: Temporal.Request, of run: Execution, _ call: any ServiceCall) {
+        guard !answer(update, of: run, call) else { return }
+        runs.wait(for: run, followsChanges: true, call) { run, rejection in
+            guard let rejection, rejection.updateID.isExactly(update.meta?.updateID ?? ""),
+                let failure = rejection.failure
+            else { return answer(update, of: run, call) }
+            call.respond(UpdateOutcome(Temporal.Outcome(value: .failure(failure)).encoded()).response)
+            return true
         }
     }
 

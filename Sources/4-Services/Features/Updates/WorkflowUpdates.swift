@@ -4,6 +4,7 @@ import RaftoralEngineMessages
 import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTemporalMessages
+import RaftoralTransport
 import RaftoralWorkflows
 
 /// Serves the updates of both APIs. An update is part of its run.
@@ -75,10 +76,30 @@ struct UpdateCalls: NamespaceService {
         dispatcher.propose(
             .update(request: request, followsTimeGap: workflows.followsTimeGap), in: namespace, by: call.principal
         ) { result in
-            guard let result = call.succeeded(result), case .updating(let run) = result else { return }
-            awaitUpdate(request.updateID, of: run, until: request.wantedStage, by: end, call, response) {
-                update(call, request, by: end, response)
+            guard let result = call.succeeded(result) else { return }
+            findTaker(of: request.updateID, in: request.workflowExecution?.workflowID ?? "", by: result, call) { run in
+                awaitUpdate(request.updateID, of: run, until: request.wantedStage, by: end, call, response) {
+                    update(call, request, by: end, response)
+                }
             }
+        }
+    }
+
+    /// Gives `body` the run that has the update, according to the result of its entry.
+    func findTaker(
+        of updateID: String, in workflowID: String, by result: ExecutionResult, _ call: any ServiceCall,
+        _ body: @escaping (LogIndex) -> Void
+    ) {
+        if case .updating(let taker) = result { return body(taker) }
+        guard case .updatedBeforeImport(let runID) = result else { return call.fail(CommandError.unreadable) }
+        runs.lookUp(.workflow(id: workflowID, runID: runID), in: namespace, for: call) { run in
+            if let run, run.updates.all.contains(where: { $0.updateID.isExactly(updateID) }) {
+                return body(run.id.index)
+            }
+            call.fail(
+                .failedPrecondition,
+                "run \(runID) has accepted update '\(updateID)' before the workflow was imported, so it does not run "
+                    + "again. This cluster lacks its outcome: read it in that run's history on the source")
         }
     }
 
@@ -228,12 +249,15 @@ struct UpdateCalls: NamespaceService {
             switch call.succeeded(result) {
             case .started(let run, let runID, let isNew, _)?:
                 awaitBoth(call, start, update, of: run, runID: runID, isNew: isNew, by: end)
-            case .updating(let taker)?:
-                runs.find(.index(taker), in: namespace, for: JointOperation.update().of(call)) { run in
-                    let isNew = run.request.requestID.isExactly(start.requestID)
-                    awaitBoth(call, start, update, of: taker, runID: run.state.runID, isNew: isNew, by: end)
+            case let repeated?:
+                let updating = JointOperation.update().of(call)
+                findTaker(of: update.updateID, in: start.workflowID, by: repeated, updating) { taker in
+                    runs.find(.index(taker), in: namespace, for: updating) { run in
+                        let isNew = run.request.requestID.isExactly(start.requestID)
+                        awaitBoth(call, start, update, of: taker, runID: run.state.runID, isNew: isNew, by: end)
+                    }
                 }
-            default: return
+            case nil: return
             }
         }
     }

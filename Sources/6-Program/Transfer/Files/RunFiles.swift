@@ -130,7 +130,8 @@ struct RunFiles {
         return TransferredRun(
             workflowID: line.workflowID, runID: line.runID, history: line.history, description: line.description,
             bufferedEvents: line.bufferedEvents, stage: isFenced ? .fenced : .copied,
-            heldMilliseconds: line.heldMilliseconds, object: object, objectState: line.state)
+            heldMilliseconds: line.heldMilliseconds, object: object, objectState: line.state,
+            recentRequests: line.recentRequests.isEmpty ? nil : try RecentRequests(decoding: line.recentRequests))
     }
 
     private func history(in name: String) throws -> [UInt8] {

@@ -2173,12 +2173,19 @@ struct  Raftoral__Engine__EarlierUpdate
    * of its id
    */
   uint64_t fingerprint;
+  /*
+   * 0 if an import has brought it
+   */
   uint64_t run;
   int64_t asked_milliseconds;
+  /*
+   * instead of `run`
+   */
+  char *run_id;
 };
 #define RAFTORAL__ENGINE__EARLIER_UPDATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__earlier_update__descriptor) \
-    , 0, 0, 0 }
+    , 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__Engine__UpdateExecution

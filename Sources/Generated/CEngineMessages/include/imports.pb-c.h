@@ -232,10 +232,14 @@ struct  Raftoral__Engine__ImportContent
    * of a call of an object: that of its key when the call was read
    */
   char *state_version;
+  /*
+   * raftoral.RecentRequests
+   */
+  ProtobufCBinaryData recent_requests;
 };
 #define RAFTORAL__ENGINE__IMPORT_CONTENT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__import_content__descriptor) \
-    , {0,NULL}, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string }
+    , {0,NULL}, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, {0,NULL} }
 
 
 struct  Raftoral__Engine__MarkRun

@@ -16,6 +16,8 @@ PROTOBUF_C__BEGIN_DECLS
 
 
 typedef struct Raftoral__TransferredRun Raftoral__TransferredRun;
+typedef struct Raftoral__RecentRequests Raftoral__RecentRequests;
+typedef struct Raftoral__RecentUpdate Raftoral__RecentUpdate;
 typedef struct Raftoral__TransferredObject Raftoral__TransferredObject;
 typedef struct Raftoral__ImportRecord Raftoral__ImportRecord;
 typedef struct Raftoral__NamespaceGate Raftoral__NamespaceGate;
@@ -193,10 +195,60 @@ struct  Raftoral__TransferredRun
    * temporal.api.common.v1.Payloads. A state has this instead of a history and a description
    */
   ProtobufCBinaryData object_state;
+  Raftoral__RecentRequests *recent_requests;
 };
 #define RAFTORAL__TRANSFERRED_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__transferred_run__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, RAFTORAL__HOLD_STAGE__HOLD_STAGE_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, 0, NULL, {0,NULL} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, RAFTORAL__HOLD_STAGE__HOLD_STAGE_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, 0, NULL, {0,NULL}, NULL }
+
+
+/*
+ * How a run recognizes retried requests, as far as its history does not say so. A cluster below protocol level 10 ignores it.
+ */
+struct  Raftoral__RecentRequests
+{
+  ProtobufCMessage base;
+  /*
+   * the request ids of signals to earlier runs, oldest first
+   */
+  size_t n_signal_ids;
+  char **signal_ids;
+  /*
+   * its own, while their callers may retry them
+   */
+  size_t n_updates;
+  Raftoral__RecentUpdate **updates;
+  /*
+   * those of earlier runs, oldest first
+   */
+  size_t n_earlier_updates;
+  Raftoral__RecentUpdate **earlier_updates;
+  /*
+   * of a held run: when the hold began
+   */
+  int64_t held_milliseconds;
+};
+#define RAFTORAL__RECENT_REQUESTS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__recent_requests__descriptor) \
+    , 0,NULL, 0,NULL, 0,NULL, 0 }
+
+
+struct  Raftoral__RecentUpdate
+{
+  ProtobufCMessage base;
+  /*
+   * of its id
+   */
+  uint64_t fingerprint;
+  int64_t asked_milliseconds;
+  /*
+   * of the earlier run that has accepted it; empty: that run has expired, or was deleted
+   */
+  char *run_uuid;
+};
+#define RAFTORAL__RECENT_UPDATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__recent_update__descriptor) \
+    , 0, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -717,6 +769,44 @@ Raftoral__TransferredRun *
 void   raftoral__transferred_run__free_unpacked
                      (Raftoral__TransferredRun *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__RecentRequests methods */
+void   raftoral__recent_requests__init
+                     (Raftoral__RecentRequests         *message);
+size_t raftoral__recent_requests__get_packed_size
+                     (const Raftoral__RecentRequests   *message);
+size_t raftoral__recent_requests__pack
+                     (const Raftoral__RecentRequests   *message,
+                      uint8_t             *out);
+size_t raftoral__recent_requests__pack_to_buffer
+                     (const Raftoral__RecentRequests   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RecentRequests *
+       raftoral__recent_requests__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__recent_requests__free_unpacked
+                     (Raftoral__RecentRequests *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__RecentUpdate methods */
+void   raftoral__recent_update__init
+                     (Raftoral__RecentUpdate         *message);
+size_t raftoral__recent_update__get_packed_size
+                     (const Raftoral__RecentUpdate   *message);
+size_t raftoral__recent_update__pack
+                     (const Raftoral__RecentUpdate   *message,
+                      uint8_t             *out);
+size_t raftoral__recent_update__pack_to_buffer
+                     (const Raftoral__RecentUpdate   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RecentUpdate *
+       raftoral__recent_update__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__recent_update__free_unpacked
+                     (Raftoral__RecentUpdate *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__TransferredObject methods */
 void   raftoral__transferred_object__init
                      (Raftoral__TransferredObject         *message);
@@ -1197,6 +1287,12 @@ void   raftoral__import_setting_response__free_unpacked
 typedef void (*Raftoral__TransferredRun_Closure)
                  (const Raftoral__TransferredRun *message,
                   void *closure_data);
+typedef void (*Raftoral__RecentRequests_Closure)
+                 (const Raftoral__RecentRequests *message,
+                  void *closure_data);
+typedef void (*Raftoral__RecentUpdate_Closure)
+                 (const Raftoral__RecentUpdate *message,
+                  void *closure_data);
 typedef void (*Raftoral__TransferredObject_Closure)
                  (const Raftoral__TransferredObject *message,
                   void *closure_data);
@@ -1413,6 +1509,8 @@ extern const ProtobufCEnumDescriptor    raftoral__import_phase__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__closure__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__import_outcome__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__recent_requests__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__recent_update__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__transferred_object__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__import_record__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__namespace_gate__descriptor;

@@ -195,7 +195,8 @@ def test_a_family_moves_after_its_attempt_has_ended_although_the_command_is_kill
 
     # Another query names another move.
     assert "holds it" in old.run("export", "--move", "--out", "rest.jsonl", code=1)[1]
-    assert old.json("export", "--undo", "--yes")["running"] == 0
+    refusal = old.run("export", "--undo", "--yes", code=1)[1]
+    assert "no run was released" in refusal and "Delete the export" not in refusal
     assert old.pauses("Nightly") and not old.holds("other")
     assert old.json("export", "--finish", "move.jsonl", "--yes")["running"] == 2
     assert [line["workflowId"] for line in old.lines()] == ["other"]

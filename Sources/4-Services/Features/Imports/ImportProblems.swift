@@ -52,7 +52,7 @@ extension Explanation {
         case "exported":
             return (
                 "An export holds runs that move to another cluster.",
-                "When they run there, use 'raftoral export --finish PATH'. If they were never imported, 'raftoral export --undo'."
+                "When they run there, use 'raftoral export --finish PATH'. If they were never imported, 'raftoral export --undo' with the --query of the move."
             )
         case "undone":
             return ("Held runs continue on their source.", "Finish 'raftoral import --undo', which deletes them.")

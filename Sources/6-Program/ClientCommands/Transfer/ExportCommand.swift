@@ -72,6 +72,12 @@ package struct ExportCommand: ClientCommand {
                     try await export.finish(finish)
                 } else {
                     try await export.undo(keepsOverdue: !allowTimeouts)
+                    if export.report.running + export.report.problems == 0, try await export.hasOtherMove() {
+                        throw TransferFailure(
+                            "no run was released, and a move with another query holds runs of namespace '\(namespace.name)'"
+                                + "\n  • To undo that move, give exactly its --query, which the first line of its export has."
+                        )
+                    }
                 }
             }
             return export.report

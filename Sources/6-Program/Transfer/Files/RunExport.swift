@@ -258,6 +258,13 @@ package final class RunExport {
         try await NamespaceSettings.resumeSchedules(query: query, on: cluster, context)
     }
 
+    /// After an `undo` that has found no run: whether the operator may have meant another move.
+    package func hasOtherMove() async throws -> Bool {
+        var isFound = false
+        try await cluster.heldRuns(stage: .exported) { _ in isFound = true }
+        return isFound
+    }
+
     private func withoutOverdue(_ runs: [TransferredRun]) async throws -> [TransferredRun] {
         try await context.map(runs) { [self] run -> TransferredRun? in
             if run.isState { return run }

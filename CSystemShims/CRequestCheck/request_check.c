@@ -20,6 +20,11 @@ typedef struct {
     span content;
 } encoded_field;
 
+typedef struct {
+    const raftoral_field_rule **path;
+    bool *has_non_ascii_key;
+} findings;
+
 static inline bool read_varint(span *rest, unsigned byte_count_max, uint64_t *value) {
     if (__builtin_expect(rest->start < rest->end && *rest->start < 0x80, 1)) {
         *value = *rest->start++;
@@ -127,9 +132,9 @@ static const raftoral_message_type *body_type(span url) {
 }
 
 static raftoral_request_verdict check_message(
-    const raftoral_message_type *type, span rest, unsigned depth, const raftoral_field_rule **path);
+    const raftoral_message_type *type, span rest, unsigned depth, findings *found);
 
-static raftoral_request_verdict check_any(span rest, unsigned depth, const raftoral_field_rule **path) {
+static raftoral_request_verdict check_any(span rest, unsigned depth, findings *found) {
     span url = {rest.start, rest.start}, value = url;
     while (rest.start < rest.end) {
         encoded_field field;
@@ -140,12 +145,12 @@ static raftoral_request_verdict check_any(span rest, unsigned depth, const rafto
         if (field.number == 2) value = field.content;
     }
     const raftoral_message_type *type = body_type(url);
-    return type ? check_message(type, value, depth, path) : raftoral_request_unknown_body;
+    return type ? check_message(type, value, depth, found) : raftoral_request_unknown_body;
 }
 
 // `depth` is that of the message which has the field.
 __attribute__((always_inline)) static inline raftoral_request_verdict check_field(
-    const raftoral_field_rule *rule, encoded_field field, unsigned depth, const raftoral_field_rule **path) {
+    const raftoral_field_rule *rule, encoded_field field, unsigned depth, findings *found) {
     raftoral_field_form form = rule->form;
     if (form == RAFTORAL_FORM_UNKNOWN) return raftoral_request_accepted;
     if (form == RAFTORAL_FORM_REFUSED) return raftoral_request_missing_feature;
@@ -159,17 +164,19 @@ __attribute__((always_inline)) static inline raftoral_request_verdict check_fiel
     if (form < RAFTORAL_FORM_VARINTS) return raftoral_request_wrong_wire_type;
     if (field.value > rule->limit) return rule->missing_feature ? raftoral_request_missing_feature : raftoral_request_too_long;
     if (form == RAFTORAL_FORM_TEXT) {
-        return is_ascii(field.content) || is_utf8(field.content) ? raftoral_request_accepted : raftoral_request_invalid_text;
+        if (is_ascii(field.content)) return raftoral_request_accepted;
+        if (strcmp(rule->name, "key") == 0) *found->has_non_ascii_key = true;
+        return is_utf8(field.content) ? raftoral_request_accepted : raftoral_request_invalid_text;
     }
     if (form == RAFTORAL_FORM_BYTES) return raftoral_request_accepted;
     if (form == RAFTORAL_FORM_VARINTS) return check_varints(field.content);
     if (depth == raftoral_request_depth_max) return raftoral_request_too_deep;
-    if (form == RAFTORAL_FORM_MESSAGE) return check_message(rule->type, field.content, depth + 1, path);
-    return form == RAFTORAL_FORM_ANY ? check_any(field.content, depth + 1, path) : check_time(form, field.content);
+    if (form == RAFTORAL_FORM_MESSAGE) return check_message(rule->type, field.content, depth + 1, found);
+    return form == RAFTORAL_FORM_ANY ? check_any(field.content, depth + 1, found) : check_time(form, field.content);
 }
 
 static raftoral_request_verdict check_message(
-    const raftoral_message_type *type, span rest, unsigned depth, const raftoral_field_rule **path) {
+    const raftoral_message_type *type, span rest, unsigned depth, findings *found) {
     // One bit for each submessage, by its number modulo 64. The generator checks that these differ.
     uint64_t seen = 0;
     unsigned count = 0;
@@ -178,7 +185,7 @@ static raftoral_request_verdict check_message(
         bool is_whole = read_field(&rest, &field);
         // No field has the number 0, so that rule stands for all unknown fields.
         const raftoral_field_rule *rule = &type->fields[field.number < type->field_count ? field.number : 0];
-        raftoral_request_verdict verdict = is_whole ? check_field(rule, field, depth, path) : raftoral_request_malformed;
+        raftoral_request_verdict verdict = is_whole ? check_field(rule, field, depth, found) : raftoral_request_malformed;
         if (verdict == raftoral_request_accepted) {
             if (rule->is_repeated) {
                 if (rule->count_max == 0 || ++count <= rule->count_max) continue;
@@ -192,15 +199,16 @@ static raftoral_request_verdict check_message(
                 verdict = raftoral_request_duplicate;
             }
         }
-        path[depth] = rule->name ? rule : NULL;
+        found->path[depth] = rule->name ? rule : NULL;
         return verdict;
     }
     return raftoral_request_accepted;
 }
 
 raftoral_request_verdict raftoral_check_request(
-    const raftoral_message_type *type, const void *bytes, size_t byte_count, const raftoral_field_rule **path) {
+    const raftoral_message_type *type, const void *bytes, size_t byte_count, const raftoral_field_rule **path,
+    bool *has_non_ascii_key) {
     if (byte_count == 0) return raftoral_request_accepted;
     memset(path, 0, (raftoral_request_depth_max + 2) * sizeof *path);
-    return check_message(type, (span){bytes, (const uint8_t *)bytes + byte_count}, 0, path);
+    return check_message(type, (span){bytes, (const uint8_t *)bytes + byte_count}, 0, &(findings){path, has_non_ascii_key});
 }

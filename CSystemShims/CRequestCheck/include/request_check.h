@@ -81,6 +81,8 @@ typedef enum __attribute__((enum_extensibility(closed))) {
 } raftoral_request_verdict;
 
 // One pass without allocation. Unless the request is accepted, `path` gets the fields that lead to the fault, outermost
-// first, and a null after them. It has room for `raftoral_request_depth_max + 2` elements.
+// first, and a null after them. It has room for `raftoral_request_depth_max + 2` elements. `has_non_ascii_key` is set for
+// such a key of a map, and otherwise left as it is.
 raftoral_request_verdict raftoral_check_request(
-    const raftoral_message_type *type, const void *bytes, size_t byte_count, const raftoral_field_rule **path);
+    const raftoral_message_type *type, const void *bytes, size_t byte_count, const raftoral_field_rule **path,
+    bool *has_non_ascii_key);

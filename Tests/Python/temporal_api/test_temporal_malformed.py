@@ -12,6 +12,7 @@ from temporalio.api.update.v1 import Response
 
 from support.nodes import failure
 from support.public_api import Caller, encoded, request
+from support.temporal_player import Player, command
 
 PAYLOAD = {"metadata": {"encoding": b"json/plain"}, "data": b'"text"', "external_payloads": [{"size_bytes": 300}]}
 PAYLOADS = {"payloads": [PAYLOAD, PAYLOAD]}
@@ -194,3 +195,19 @@ def test_the_identity_and_key_of_a_worker_have_at_most_1000_bytes(call, method, 
     worker["worker_instance_key"] = "of a running worker"
     worker[field] = "x" * 1001
     assert field in refusal(lambda: call(method, task_queue=queue, **worker))
+
+
+def test_keys_that_unicode_calls_equivalent_are_kept_or_refused(cluster):
+    one, other = {"Jos\u00e9": PAYLOAD}, {"Jose\u0301": PAYLOAD}
+    player = Player(cluster[1].channel, "equivalent keys")
+    refused = player.attempt("StartWorkflowExecution", **player.start_request(memo={"fields": one | other}))
+    assert refused.code == grpc.StatusCode.INVALID_ARGUMENT and "memo.fields has the key 'Jos" in refused.message
+
+    player.start(memo={"fields": one}, header={"fields": one | other})
+    task = player.task()
+    assert set(task.history.events[0].workflow_execution_started_event_attributes.header.fields) == set(one | other)
+    upsert = command("modify_workflow_properties", upserted_memo={"fields": other})
+    refused = player.attempt("RespondWorkflowTaskCompleted", task_token=task.task_token, commands=[upsert])
+    assert "another Unicode normalization" in refused.message
+    player.complete(player.task(), command("modify_workflow_properties", upserted_memo={"fields": one}))
+    assert set(player.describe().workflow_execution_info.memo.fields) == set(one)

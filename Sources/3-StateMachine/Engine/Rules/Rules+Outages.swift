@@ -36,6 +36,8 @@ extension Rules {
     var separatesEquivalentUpdates: Bool { isLevel10 }
     /// A run recognizes retries after its import, and however long it was held. Before: those for earlier runs acted again.
     var movesRecentRequests: Bool { isLevel10 }
+    /// A task fails if it sets a memo's key in a second Unicode normalization. Before: that replaced the value of the first.
+    var refusesEquivalentMemoKeys: Bool { isLevel10 }
     /// One entry can store a result and the decisions after it. Before: the call was refused.
     package var finishesSteps: Bool { isLevel10 }
 }

@@ -152,7 +152,14 @@ extension WorkerCommands {
                 after?.merge(upsert.searchAttributes?.indexedFields ?? [:])
             case .modifyWorkflowPropertiesCommandAttributes(let modify):
                 if after == nil { after = run.request }
-                after?.merge(memo: modify.upsertedMemo?.fields ?? [:])
+                let fields = modify.upsertedMemo?.fields ?? [:]
+                if rules.refusesEquivalentMemoKeys, let key = after?.memo?.equivalentKey(among: fields.keys) {
+                    return CommandProblem(
+                        .badModifyWorkflowPropertiesAttributes,
+                        "the memo has the key '\(key.shortened(to: 100))' in another Unicode normalization: use that one"
+                    )
+                }
+                after?.merge(memo: fields)
             default: continue
             }
         }
@@ -164,5 +171,13 @@ extension WorkerCommands {
         }
         return Validation.bad(
             .badModifyWorkflowPropertiesAttributes, Validation.cappedPayload(after.listedByteCount, run.limits, "Memo"))
+    }
+}
+
+extension Temporal.Memo {
+    /// The first of these keys that would replace another one, because Unicode calls them equivalent.
+    fileprivate func equivalentKey(among keys: some Sequence<String>) -> String? {
+        keys.filter { key in fields.index(forKey: key).map { !fields[$0].key.isExactly(key) } ?? false }
+            .map(UTF8Key.init).min()?.text
     }
 }

@@ -36,8 +36,10 @@ struct RequestCheck: @unchecked Sendable {
         withUnsafeTemporaryAllocation(
             of: UnsafePointer<raftoral_field_rule>?.self, capacity: Int(raftoral_request_depth_max) + 2
         ) { path in
-            let verdict = raftoral_check_request(type, bytes.baseAddress, bytes.count, path.baseAddress)
-            if verdict == .accepted { return nil }
+            var hasNonASCIIKey = false
+            let verdict = raftoral_check_request(
+                type, bytes.baseAddress, bytes.count, path.baseAddress, &hasNonASCIIKey)
+            if verdict == .accepted { return hasNonASCIIKey ? refusal(ofEquivalentKeysIn: Array(bytes)) : nil }
             return RequestRefusal(verdict, at: path.prefix { $0 != nil }.compactMap { $0?.pointee })
         }
     }

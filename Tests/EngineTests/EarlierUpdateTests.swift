@@ -36,17 +36,15 @@ final class EarlierUpdateTests: XCTestCase {
         let window = UpdatePart.rememberedUpdateMillisecondsMax
         let updates = [window, 2 * window - 1, .max].map { RecentUpdate(askedMilliseconds: $0) }
         for (held, times) in [(2 * window, [1, 9, 9].map { $0 * window }), (0, [window, 2 * window - 1, 9 * window])] {
-            var state = ExecutionState()
-            state.restore(RecentRequests(earlierUpdates: updates, heldMilliseconds: held), at: 9 * window)
+            let unrecorded = UnrecordedState(heldMilliseconds: held, earlierUpdates: updates)
+            let state = unrecorded.added(to: ExecutionState(request: .init()), at: 9 * window)
             XCTAssertEqual(state.earlierUpdates.map(\.askedMilliseconds), times)
         }
     }
 
     func test_aMoveTakesTheNewestInheritedSignalIDs() {
-        let ids = ["a", "b", "c"].map { String(repeating: $0, count: RecentRequests.movedSignalIDByteCountMax / 3) }
-        var state = ExecutionState()
-        state.restore(RecentRequests(signalIDs: ids), at: 1)
-        XCTAssertEqual(state.signalRequestIDs.map(\.first), ["b", "c"])
-        XCTAssertEqual(state.inheritedSignalCount, 2)
+        let ids = ["a", "b", "c"].map { String(repeating: $0, count: SignalPart.movedSignalIDByteCountMax / 3) }
+        XCTAssertEqual(SignalPart.moving(ids[...]).map(\.first), ["b", "c"])
+        XCTAssertFalse(UnrecordedState(signalIDs: ids).isValid)
     }
 }

@@ -59,6 +59,7 @@ private final class Rereader: TracedFeature {
         XCTAssertTrue(run.history.bytes.starts(with: savedHistories[run.state.runID] ?? []), place)
         savedHistories[run.state.runID] = saved.history
         (transferred.history, transferred.stage) = (run.history.bytes, .fenced)
+        transferred.unrecorded = UnrecordedState(of: run) { engine.run($0)?.state.runID }
         let read = try ImportedRun(reading: transferred, in: "default", importID: "i")
         XCTAssertTrue(read.history.starts(with: run.history.bytes), place)
         XCTAssertEqual(
@@ -68,8 +69,8 @@ private final class Rereader: TracedFeature {
         guard engine.rules.fillsAllFields else { return }
         let flushed = try Execution(of: run.wholeState, id: run.id, history: run.history.bytes)
         _ = flushed.flushBufferedEvents(engine.makeChange(ApplyContext(group: 1, index: 1, timeMilliseconds: 1)))
-        for (found, expected) in zip(read.state.facts, flushed.wholeState.facts).prefix(run.isSwiftWorkflow ? 1 : .max)
-        {
+        let state = transferred.unrecorded?.added(to: read.state, at: .max) ?? read.state
+        for (found, expected) in zip(state.facts, flushed.wholeState.facts).prefix(run.isSwiftWorkflow ? 1 : .max) {
             XCTAssertEqual(found, expected, place)
         }
         // No history has an update that waits for its task, and a paused run loses the task that a worker has.
@@ -100,7 +101,8 @@ extension ExecutionState {
             return [
                 one.id, one.eventID, one.attempt, options.encoded(), one.scheduledMilliseconds, one.attemptMilliseconds,
                 one.isStarted ? unmarked.dueMilliseconds : nil, one.heartbeatDetails, one.lastFailure,
-                one.cancelRequestedEventID, pause, one.isHeld, one.endedMilliseconds,
+                one.cancelRequestedEventID, pause, one.isHeld, one.endedMilliseconds, one.hasChangedOptions,
+                one.isReset, one.clearsHeartbeat,
             ]
         }
         let recordedUpdates = updates.filter { $0.acceptedEventID > 0 }.sorted {
@@ -125,7 +127,9 @@ extension ExecutionState {
             ["task", previousStartedEventID, request.taskTimeoutMilliseconds, isCancelRequested, pauses],
             ["family", parent?.execution, parent?.initiatedEventID, root, children.map(\.recorded)],
             ["messages", isRunning ? messages.map(\.initiatedEventID).filter { $0 > 0 } : []],
-            ["requests", Array(signalRequestIDs.dropFirst(Int(inheritedSignalCount))), attachedRequests],
+            ["requests", signalRequestIDs, inheritedSignalCount, attachedRequests, resetRequestID],
+            ["repairs", origins, awaitsFamilyMilliseconds, holdsRepairedActivities, dismissal, isCancelledAfterEnd],
+            ["retries", recordedUpdates.map(\.askedMilliseconds), earlierUpdates.map(\.fingerprint)],
             ["updates", recordedUpdates.map { ($0.updateID, $0.acceptedEventID, $0.completedEventID) }],
             ["version", versioning?.pin.text ?? "", versioning?.version ?? "", versioning?.forced, resetPoints],
             ["timers", timers], ["activities", attempts],

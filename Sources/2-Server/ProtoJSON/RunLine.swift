@@ -11,7 +11,7 @@ import RaftoralProtobuf
 /// - `bufferedEvents`: the events that came while a worker had a workflow task.
 /// - `historyProtobuf`: the history in base64, if it has fields that this release cannot name. An import prefers it.
 /// - `held`, `heldSince`: true if `--move` holds the run, and a time that names this move.
-/// - `recentRequests`: a `RecentRequests` of transfer.proto, by which the run recognizes retried signals and updates.
+/// - `unrecorded`: an `UnrecordedState` of transfer.proto, such as the ids by which the run recognizes retries.
 /// - `objectInfo`: only for the state or a call of an object: a `TransferredObject` of transfer.proto.
 /// - `objectState`: `{"payloads": […]}`. The line of a state has the id of its object, and neither a description nor a history.
 ///
@@ -28,8 +28,8 @@ package struct RunLine: Sendable {
     package var description: [UInt8] = []
     /// An encoded `History` of the events that came during a workflow task.
     package var bufferedEvents: [UInt8] = []
-    /// Encoded `RecentRequests`.
-    package var recentRequests: [UInt8] = []
+    /// An encoded `UnrecordedState`.
+    package var unrecorded: [UInt8] = []
     /// An encoded `TransferredObject`.
     package var object: [UInt8] = []
     /// Encoded `Payloads`.
@@ -50,7 +50,7 @@ package struct RunLine: Sendable {
 
     private static let historyType = type("temporal.api.history.v1.History")
     private static let descriptionType = type("temporal.api.workflowservice.v1.DescribeWorkflowExecutionResponse")
-    private static let requestsType = type("raftoral.RecentRequests")
+    private static let unrecordedType = type("raftoral.UnrecordedState")
     private static let objectType = type("raftoral.TransferredObject")
     private static let stateType = type("temporal.api.common.v1.Payloads")
 
@@ -88,7 +88,7 @@ package struct RunLine: Sendable {
                 ("objectInfo", object, Self.objectType),
                 ("objectState", state, Self.stateType),
                 ("description", description, Self.descriptionType),
-                ("recentRequests", recentRequests, Self.requestsType),
+                ("unrecorded", unrecorded, Self.unrecordedType),
                 ("bufferedEvents", bufferedEvents, Self.historyType),
                 ("history", historyFile.isEmpty ? history : [], Self.historyType),
             ]
@@ -164,7 +164,7 @@ package struct RunLine: Sendable {
         case "historyFile": historyFile = try input.reader.text()
         case "held": isHeld = try input.reader.boolean()
         case "heldSince": heldMilliseconds = Int64(try input.reader.text()) ?? -1
-        case "recentRequests": recentRequests = try input.take(Self.requestsType)
+        case "unrecorded": unrecorded = try input.take(Self.unrecordedType)
         case "objectInfo": object = try input.take(Self.objectType)
         case "objectState": state = try input.take(Self.stateType)
         case "description": description = try input.take(Self.descriptionType)

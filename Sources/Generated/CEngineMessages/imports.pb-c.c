@@ -1371,12 +1371,12 @@ static const ProtobufCFieldDescriptor raftoral__engine__import_content__field_de
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "recent_requests",
+    "unrecorded",
     5,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_BYTES,
     0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__ImportContent, recent_requests),
+    offsetof(Raftoral__Engine__ImportContent, unrecorded),
     NULL,
     NULL,
     0,             /* flags */
@@ -1385,10 +1385,10 @@ static const ProtobufCFieldDescriptor raftoral__engine__import_content__field_de
 };
 static const unsigned raftoral__engine__import_content__field_indices_by_name[] = {
   1,   /* field[1] = history */
-  4,   /* field[4] = recent_requests */
   2,   /* field[2] = source_description */
   0,   /* field[0] = state */
   3,   /* field[3] = state_version */
+  4,   /* field[4] = unrecorded */
 };
 static const ProtobufCIntRange raftoral__engine__import_content__number_ranges[1 + 1] =
 {

@@ -52,49 +52,139 @@ void   raftoral__transferred_run__free_unpacked
   assert(message->base.descriptor == &raftoral__transferred_run__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-void   raftoral__recent_requests__init
-                     (Raftoral__RecentRequests         *message)
+void   raftoral__unrecorded_state__init
+                     (Raftoral__UnrecordedState         *message)
 {
-  static const Raftoral__RecentRequests init_value = RAFTORAL__RECENT_REQUESTS__INIT;
+  static const Raftoral__UnrecordedState init_value = RAFTORAL__UNRECORDED_STATE__INIT;
   *message = init_value;
 }
-size_t raftoral__recent_requests__get_packed_size
-                     (const Raftoral__RecentRequests *message)
+size_t raftoral__unrecorded_state__get_packed_size
+                     (const Raftoral__UnrecordedState *message)
 {
-  assert(message->base.descriptor == &raftoral__recent_requests__descriptor);
+  assert(message->base.descriptor == &raftoral__unrecorded_state__descriptor);
   return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
 }
-size_t raftoral__recent_requests__pack
-                     (const Raftoral__RecentRequests *message,
+size_t raftoral__unrecorded_state__pack
+                     (const Raftoral__UnrecordedState *message,
                       uint8_t       *out)
 {
-  assert(message->base.descriptor == &raftoral__recent_requests__descriptor);
+  assert(message->base.descriptor == &raftoral__unrecorded_state__descriptor);
   return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
 }
-size_t raftoral__recent_requests__pack_to_buffer
-                     (const Raftoral__RecentRequests *message,
+size_t raftoral__unrecorded_state__pack_to_buffer
+                     (const Raftoral__UnrecordedState *message,
                       ProtobufCBuffer *buffer)
 {
-  assert(message->base.descriptor == &raftoral__recent_requests__descriptor);
+  assert(message->base.descriptor == &raftoral__unrecorded_state__descriptor);
   return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
-Raftoral__RecentRequests *
-       raftoral__recent_requests__unpack
+Raftoral__UnrecordedState *
+       raftoral__unrecorded_state__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data)
 {
-  return (Raftoral__RecentRequests *)
-     protobuf_c_message_unpack (&raftoral__recent_requests__descriptor,
+  return (Raftoral__UnrecordedState *)
+     protobuf_c_message_unpack (&raftoral__unrecorded_state__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__recent_requests__free_unpacked
-                     (Raftoral__RecentRequests *message,
+void   raftoral__unrecorded_state__free_unpacked
+                     (Raftoral__UnrecordedState *message,
                       ProtobufCAllocator *allocator)
 {
   if(!message)
     return;
-  assert(message->base.descriptor == &raftoral__recent_requests__descriptor);
+  assert(message->base.descriptor == &raftoral__unrecorded_state__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__step_origin__init
+                     (Raftoral__StepOrigin         *message)
+{
+  static const Raftoral__StepOrigin init_value = RAFTORAL__STEP_ORIGIN__INIT;
+  *message = init_value;
+}
+size_t raftoral__step_origin__get_packed_size
+                     (const Raftoral__StepOrigin *message)
+{
+  assert(message->base.descriptor == &raftoral__step_origin__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__step_origin__pack
+                     (const Raftoral__StepOrigin *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__step_origin__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__step_origin__pack_to_buffer
+                     (const Raftoral__StepOrigin *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__step_origin__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__StepOrigin *
+       raftoral__step_origin__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__StepOrigin *)
+     protobuf_c_message_unpack (&raftoral__step_origin__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__step_origin__free_unpacked
+                     (Raftoral__StepOrigin *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__step_origin__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__activity_marks__init
+                     (Raftoral__ActivityMarks         *message)
+{
+  static const Raftoral__ActivityMarks init_value = RAFTORAL__ACTIVITY_MARKS__INIT;
+  *message = init_value;
+}
+size_t raftoral__activity_marks__get_packed_size
+                     (const Raftoral__ActivityMarks *message)
+{
+  assert(message->base.descriptor == &raftoral__activity_marks__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__activity_marks__pack
+                     (const Raftoral__ActivityMarks *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__activity_marks__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__activity_marks__pack_to_buffer
+                     (const Raftoral__ActivityMarks *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__activity_marks__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ActivityMarks *
+       raftoral__activity_marks__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ActivityMarks *)
+     protobuf_c_message_unpack (&raftoral__activity_marks__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__activity_marks__free_unpacked
+                     (Raftoral__ActivityMarks *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__activity_marks__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__recent_update__init
@@ -1402,13 +1492,13 @@ static const ProtobufCFieldDescriptor raftoral__transferred_run__field_descripto
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "recent_requests",
+    "unrecorded",
     12,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_MESSAGE,
     0,   /* quantifier_offset */
-    offsetof(Raftoral__TransferredRun, recent_requests),
-    &raftoral__recent_requests__descriptor,
+    offsetof(Raftoral__TransferredRun, unrecorded),
+    &raftoral__unrecorded_state__descriptor,
     NULL,
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
@@ -1422,10 +1512,10 @@ static const unsigned raftoral__transferred_run__field_indices_by_name[] = {
   9,   /* field[9] = object */
   10,   /* field[10] = object_state */
   6,   /* field[6] = parent_is_fenced */
-  11,   /* field[11] = recent_requests */
   1,   /* field[1] = run_id */
   7,   /* field[7] = source_namespace */
   5,   /* field[5] = stage */
+  11,   /* field[11] = unrecorded */
   0,   /* field[0] = workflow_id */
 };
 static const ProtobufCIntRange raftoral__transferred_run__number_ranges[1 + 1] =
@@ -1448,15 +1538,27 @@ const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor =
   (ProtobufCMessageInit) raftoral__transferred_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__recent_requests__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__unrecorded_state__field_descriptors[12] =
 {
   {
-    "signal_ids",
+    "held_milliseconds",
     1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UnrecordedState, held_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "signal_ids",
+    2,
     PROTOBUF_C_LABEL_REPEATED,
     PROTOBUF_C_TYPE_STRING,
-    offsetof(Raftoral__RecentRequests, n_signal_ids),
-    offsetof(Raftoral__RecentRequests, signal_ids),
+    offsetof(Raftoral__UnrecordedState, n_signal_ids),
+    offsetof(Raftoral__UnrecordedState, signal_ids),
     NULL,
     &protobuf_c_empty_string,
     0,             /* flags */
@@ -1464,11 +1566,11 @@ static const ProtobufCFieldDescriptor raftoral__recent_requests__field_descripto
   },
   {
     "updates",
-    2,
+    3,
     PROTOBUF_C_LABEL_REPEATED,
     PROTOBUF_C_TYPE_MESSAGE,
-    offsetof(Raftoral__RecentRequests, n_updates),
-    offsetof(Raftoral__RecentRequests, updates),
+    offsetof(Raftoral__UnrecordedState, n_updates),
+    offsetof(Raftoral__UnrecordedState, updates),
     &raftoral__recent_update__descriptor,
     NULL,
     0,             /* flags */
@@ -1476,53 +1578,299 @@ static const ProtobufCFieldDescriptor raftoral__recent_requests__field_descripto
   },
   {
     "earlier_updates",
-    3,
+    4,
     PROTOBUF_C_LABEL_REPEATED,
     PROTOBUF_C_TYPE_MESSAGE,
-    offsetof(Raftoral__RecentRequests, n_earlier_updates),
-    offsetof(Raftoral__RecentRequests, earlier_updates),
+    offsetof(Raftoral__UnrecordedState, n_earlier_updates),
+    offsetof(Raftoral__UnrecordedState, earlier_updates),
     &raftoral__recent_update__descriptor,
     NULL,
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "held_milliseconds",
-    4,
+    "reset_request_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UnrecordedState, reset_request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "origins",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__UnrecordedState, n_origins),
+    offsetof(Raftoral__UnrecordedState, origins),
+    &raftoral__step_origin__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "awaits_family_milliseconds",
+    7,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_INT64,
     0,   /* quantifier_offset */
-    offsetof(Raftoral__RecentRequests, held_milliseconds),
+    offsetof(Raftoral__UnrecordedState, awaits_family_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "holds_repaired_activities",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UnrecordedState, holds_repaired_activities),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "plain_failures_event_id",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UnrecordedState, plain_failures_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "dismissal",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UnrecordedState, dismissal),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_cancelled_after_end",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UnrecordedState, is_cancelled_after_end),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "activities",
+    12,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__UnrecordedState, n_activities),
+    offsetof(Raftoral__UnrecordedState, activities),
+    &raftoral__activity_marks__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__unrecorded_state__field_indices_by_name[] = {
+  11,   /* field[11] = activities */
+  6,   /* field[6] = awaits_family_milliseconds */
+  9,   /* field[9] = dismissal */
+  3,   /* field[3] = earlier_updates */
+  0,   /* field[0] = held_milliseconds */
+  7,   /* field[7] = holds_repaired_activities */
+  10,   /* field[10] = is_cancelled_after_end */
+  5,   /* field[5] = origins */
+  8,   /* field[8] = plain_failures_event_id */
+  4,   /* field[4] = reset_request_id */
+  1,   /* field[1] = signal_ids */
+  2,   /* field[2] = updates */
+};
+static const ProtobufCIntRange raftoral__unrecorded_state__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 12 }
+};
+const ProtobufCMessageDescriptor raftoral__unrecorded_state__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.UnrecordedState",
+  "UnrecordedState",
+  "Raftoral__UnrecordedState",
+  "raftoral",
+  sizeof(Raftoral__UnrecordedState),
+  12,
+  raftoral__unrecorded_state__field_descriptors,
+  raftoral__unrecorded_state__field_indices_by_name,
+  1,  raftoral__unrecorded_state__number_ranges,
+  (ProtobufCMessageInit) raftoral__unrecorded_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__step_origin__field_descriptors[2] =
+{
+  {
+    "run_uuid",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StepOrigin, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "end",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StepOrigin, end),
     NULL,
     NULL,
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
 };
-static const unsigned raftoral__recent_requests__field_indices_by_name[] = {
-  2,   /* field[2] = earlier_updates */
-  3,   /* field[3] = held_milliseconds */
-  0,   /* field[0] = signal_ids */
-  1,   /* field[1] = updates */
+static const unsigned raftoral__step_origin__field_indices_by_name[] = {
+  1,   /* field[1] = end */
+  0,   /* field[0] = run_uuid */
 };
-static const ProtobufCIntRange raftoral__recent_requests__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__step_origin__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 2 }
 };
-const ProtobufCMessageDescriptor raftoral__recent_requests__descriptor =
+const ProtobufCMessageDescriptor raftoral__step_origin__descriptor =
 {
   PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
-  "raftoral.RecentRequests",
-  "RecentRequests",
-  "Raftoral__RecentRequests",
+  "raftoral.StepOrigin",
+  "StepOrigin",
+  "Raftoral__StepOrigin",
   "raftoral",
-  sizeof(Raftoral__RecentRequests),
-  4,
-  raftoral__recent_requests__field_descriptors,
-  raftoral__recent_requests__field_indices_by_name,
-  1,  raftoral__recent_requests__number_ranges,
-  (ProtobufCMessageInit) raftoral__recent_requests__init,
+  sizeof(Raftoral__StepOrigin),
+  2,
+  raftoral__step_origin__field_descriptors,
+  raftoral__step_origin__field_indices_by_name,
+  1,  raftoral__step_origin__number_ranges,
+  (ProtobufCMessageInit) raftoral__step_origin__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__activity_marks__field_descriptors[6] =
+{
+  {
+    "scheduled_event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ActivityMarks, scheduled_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_held",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ActivityMarks, is_held),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_changed_options",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ActivityMarks, has_changed_options),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_in_doubt",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ActivityMarks, is_in_doubt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_reset",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ActivityMarks, is_reset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "clears_heartbeat",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ActivityMarks, clears_heartbeat),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__activity_marks__field_indices_by_name[] = {
+  5,   /* field[5] = clears_heartbeat */
+  2,   /* field[2] = has_changed_options */
+  1,   /* field[1] = is_held */
+  3,   /* field[3] = is_in_doubt */
+  4,   /* field[4] = is_reset */
+  0,   /* field[0] = scheduled_event_id */
+};
+static const ProtobufCIntRange raftoral__activity_marks__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__activity_marks__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ActivityMarks",
+  "ActivityMarks",
+  "Raftoral__ActivityMarks",
+  "raftoral",
+  sizeof(Raftoral__ActivityMarks),
+  6,
+  raftoral__activity_marks__field_descriptors,
+  raftoral__activity_marks__field_indices_by_name,
+  1,  raftoral__activity_marks__number_ranges,
+  (ProtobufCMessageInit) raftoral__activity_marks__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__recent_update__field_descriptors[3] =

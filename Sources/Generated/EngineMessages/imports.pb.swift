@@ -565,15 +565,15 @@ public struct ImportContent: ComparedByEncoding {
     public var sourceDescription: [UInt8]
     /// Of a call of an object: that of its key when the call was read.
     public var stateVersion: String
-    /// Raftoral.RecentRequests.
-    public var recentRequests: [UInt8]
+    /// Raftoral.UnrecordedState.
+    public var unrecorded: [UInt8]
 
-    public init(state: [UInt8] = [], history: [UInt8] = [], sourceDescription: [UInt8] = [], stateVersion: String = "", recentRequests: [UInt8] = []) {
+    public init(state: [UInt8] = [], history: [UInt8] = [], sourceDescription: [UInt8] = [], stateVersion: String = "", unrecorded: [UInt8] = []) {
         self.state = state
         self.history = history
         self.sourceDescription = sourceDescription
         self.stateVersion = stateVersion
-        self.recentRequests = recentRequests
+        self.unrecorded = unrecorded
     }
 }
 
@@ -596,12 +596,12 @@ extension ImportContent: ProtobufMessage {
             history: FieldReader.bytes(raw.pointee.history),
             sourceDescription: FieldReader.bytes(raw.pointee.source_description),
             stateVersion: try FieldReader.text(raw.pointee.state_version, "raftoral.engine.ImportContent.state_version"),
-            recentRequests: FieldReader.bytes(raw.pointee.recent_requests))
+            unrecorded: FieldReader.bytes(raw.pointee.unrecorded))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
-        if !self.recentRequests.isEmpty { writer.bytes(5, self.recentRequests) }
+        if !self.unrecorded.isEmpty { writer.bytes(5, self.unrecorded) }
         if !self.stateVersion.isEmpty { writer.text(4, self.stateVersion) }
         if !self.sourceDescription.isEmpty { writer.bytes(3, self.sourceDescription) }
         if !self.history.isEmpty { writer.bytes(2, self.history) }

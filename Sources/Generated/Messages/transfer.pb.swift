@@ -228,9 +228,9 @@ public struct TransferredRun: WireMessage {
     public var object: Optional<TransferredObject>
     /// Temporal.api.common.v1.Payloads. A state has this instead of a history and a description.
     public var objectState: [UInt8]
-    public var recentRequests: Optional<RecentRequests>
+    public var unrecorded: Optional<UnrecordedState>
 
-    public init(workflowID: String = "", runID: String = "", history: [UInt8] = [], description: [UInt8] = [], bufferedEvents: [UInt8] = [], stage: HoldStage = .unspecified, parentIsFenced: Bool = false, sourceNamespace: String = "", heldMilliseconds: Int64 = 0, object: TransferredObject? = nil, objectState: [UInt8] = [], recentRequests: RecentRequests? = nil) {
+    public init(workflowID: String = "", runID: String = "", history: [UInt8] = [], description: [UInt8] = [], bufferedEvents: [UInt8] = [], stage: HoldStage = .unspecified, parentIsFenced: Bool = false, sourceNamespace: String = "", heldMilliseconds: Int64 = 0, object: TransferredObject? = nil, objectState: [UInt8] = [], unrecorded: UnrecordedState? = nil) {
         self.workflowID = workflowID
         self.runID = runID
         self.history = history
@@ -242,7 +242,7 @@ public struct TransferredRun: WireMessage {
         self.heldMilliseconds = heldMilliseconds
         self.object = object
         self.objectState = objectState
-        self.recentRequests = recentRequests
+        self.unrecorded = unrecorded
     }
 }
 
@@ -272,12 +272,12 @@ extension TransferredRun: ProtobufMessage {
             heldMilliseconds: raw.pointee.held_milliseconds,
             object: try FieldReader.message(raw.pointee.object),
             objectState: FieldReader.bytes(raw.pointee.object_state),
-            recentRequests: try FieldReader.message(raw.pointee.recent_requests))
+            unrecorded: try FieldReader.message(raw.pointee.unrecorded))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
-        if let value = self.recentRequests { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
+        if let value = self.unrecorded { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
         if !self.objectState.isEmpty { writer.bytes(11, self.objectState) }
         if let value = self.object { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
         if self.heldMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.heldMilliseconds)) }
@@ -292,32 +292,55 @@ extension TransferredRun: ProtobufMessage {
     }
 }
 
-/// How a run recognizes retried requests, as far as its history does not say so. A cluster below protocol level 10 ignores it.
-public struct RecentRequests: WireMessage {
-    /// The request ids of signals to earlier runs, oldest first.
+/// What decides how a run continues, and is neither in its history nor in its description. Only an export has it, and a cluster below
+/// protocol level 10 ignores it.
+public struct UnrecordedState: WireMessage {
+    /// Of a held run: when the hold began.
+    public var heldMilliseconds: Int64
+    /// By these it recognizes retried requests.
+    /// the request ids of signals to earlier runs, oldest first.
     public var signalIDs: [String]
     /// Its own, while their callers may retry them.
     public var updates: [RecentUpdate]
     /// Those of earlier runs, oldest first.
     public var earlierUpdates: [RecentUpdate]
-    /// Of a held run: when the hold began.
-    public var heldMilliseconds: Int64
+    public var resetRequestID: String
+    /// What repairs have left.
+    public var origins: [StepOrigin]
+    /// Until then its signals wait for ended runs of its tree.
+    public var awaitsFamilyMilliseconds: Int64
+    /// Until its code has replayed the history.
+    public var holdsRepairedActivities: Bool
+    /// What a later repair needs.
+    /// no activity that has failed from this event on had heartbeat details or changed options.
+    public var plainFailuresEventID: Int64
+    public var dismissal: String
+    public var isCancelledAfterEnd: Bool
+    public var activities: [ActivityMarks]
 
-    public init(signalIDs: [String] = [], updates: [RecentUpdate] = [], earlierUpdates: [RecentUpdate] = [], heldMilliseconds: Int64 = 0) {
+    public init(heldMilliseconds: Int64 = 0, signalIDs: [String] = [], updates: [RecentUpdate] = [], earlierUpdates: [RecentUpdate] = [], resetRequestID: String = "", origins: [StepOrigin] = [], awaitsFamilyMilliseconds: Int64 = 0, holdsRepairedActivities: Bool = false, plainFailuresEventID: Int64 = 0, dismissal: String = "", isCancelledAfterEnd: Bool = false, activities: [ActivityMarks] = []) {
+        self.heldMilliseconds = heldMilliseconds
         self.signalIDs = signalIDs
         self.updates = updates
         self.earlierUpdates = earlierUpdates
-        self.heldMilliseconds = heldMilliseconds
+        self.resetRequestID = resetRequestID
+        self.origins = origins
+        self.awaitsFamilyMilliseconds = awaitsFamilyMilliseconds
+        self.holdsRepairedActivities = holdsRepairedActivities
+        self.plainFailuresEventID = plainFailuresEventID
+        self.dismissal = dismissal
+        self.isCancelledAfterEnd = isCancelledAfterEnd
+        self.activities = activities
     }
 }
 
-extension RecentRequests: ProtobufMessage {
-    public typealias Raw = Raftoral__RecentRequests
-    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__recent_requests__init(raw) }
-    public static var protobufName: StaticString { "raftoral.RecentRequests" }
+extension UnrecordedState: ProtobufMessage {
+    public typealias Raw = Raftoral__UnrecordedState
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__unrecorded_state__init(raw) }
+    public static var protobufName: StaticString { "raftoral.UnrecordedState" }
     public static func unpack(
         _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
-    ) -> UnsafeMutablePointer<Raw>? { raftoral__recent_requests__unpack(allocator, bytes.count, bytes.baseAddress) }
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__unrecorded_state__unpack(allocator, bytes.count, bytes.baseAddress) }
 
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
@@ -326,18 +349,124 @@ extension RecentRequests: ProtobufMessage {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            signalIDs: try FieldReader.list(raw.pointee.n_signal_ids, raw.pointee.signal_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RecentRequests.signal_ids") },
-            updates: try FieldReader.list(raw.pointee.n_updates, raw.pointee.updates) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RecentRequests.updates") },
-            earlierUpdates: try FieldReader.list(raw.pointee.n_earlier_updates, raw.pointee.earlier_updates) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RecentRequests.earlier_updates") },
-            heldMilliseconds: raw.pointee.held_milliseconds)
+            heldMilliseconds: raw.pointee.held_milliseconds,
+            signalIDs: try FieldReader.list(raw.pointee.n_signal_ids, raw.pointee.signal_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.UnrecordedState.signal_ids") },
+            updates: try FieldReader.list(raw.pointee.n_updates, raw.pointee.updates) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.UnrecordedState.updates") },
+            earlierUpdates: try FieldReader.list(raw.pointee.n_earlier_updates, raw.pointee.earlier_updates) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.UnrecordedState.earlier_updates") },
+            resetRequestID: try FieldReader.text(raw.pointee.reset_request_id, "raftoral.UnrecordedState.reset_request_id"),
+            origins: try FieldReader.list(raw.pointee.n_origins, raw.pointee.origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.UnrecordedState.origins") },
+            awaitsFamilyMilliseconds: raw.pointee.awaits_family_milliseconds,
+            holdsRepairedActivities: raw.pointee.holds_repaired_activities != 0,
+            plainFailuresEventID: raw.pointee.plain_failures_event_id,
+            dismissal: try FieldReader.text(raw.pointee.dismissal, "raftoral.UnrecordedState.dismissal"),
+            isCancelledAfterEnd: raw.pointee.is_cancelled_after_end != 0,
+            activities: try FieldReader.list(raw.pointee.n_activities, raw.pointee.activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.UnrecordedState.activities") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
-        if self.heldMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.heldMilliseconds)) }
-        for element in self.earlierUpdates.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
-        for element in self.updates.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
-        for element in self.signalIDs.reversed() { writer.text(1, element) }
+        for element in self.activities.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(12, since: mark) } }
+        if self.isCancelledAfterEnd { writer.varint(11, self.isCancelledAfterEnd ? 1 : 0) }
+        if !self.dismissal.isEmpty { writer.text(10, self.dismissal) }
+        if self.plainFailuresEventID != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.plainFailuresEventID)) }
+        if self.holdsRepairedActivities { writer.varint(8, self.holdsRepairedActivities ? 1 : 0) }
+        if self.awaitsFamilyMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.awaitsFamilyMilliseconds)) }
+        for element in self.origins.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
+        if !self.resetRequestID.isEmpty { writer.text(5, self.resetRequestID) }
+        for element in self.earlierUpdates.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
+        for element in self.updates.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        for element in self.signalIDs.reversed() { writer.text(2, element) }
+        if self.heldMilliseconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.heldMilliseconds)) }
+    }
+}
+
+/// The activities before the event `end`, and after those of the origin before it, see this run id in their idempotency keys.
+public struct StepOrigin: WireMessage {
+    public var runUUID: String
+    public var end: Int64
+
+    public init(runUUID: String = "", end: Int64 = 0) {
+        self.runUUID = runUUID
+        self.end = end
+    }
+}
+
+extension StepOrigin: ProtobufMessage {
+    public typealias Raw = Raftoral__StepOrigin
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__step_origin__init(raw) }
+    public static var protobufName: StaticString { "raftoral.StepOrigin" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__step_origin__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.StepOrigin.run_uuid"),
+            end: raw.pointee.end)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.end != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.end)) }
+        if !self.runUUID.isEmpty { writer.text(1, self.runUUID) }
+    }
+}
+
+public struct ActivityMarks: WireMessage {
+    public var scheduledEventID: Int64
+    public var isHeld: Bool
+    public var hasChangedOptions: Bool
+    /// Of an attempt that a worker has.
+    public var isInDoubt: Bool
+    public var isReset: Bool
+    public var clearsHeartbeat: Bool
+
+    public init(scheduledEventID: Int64 = 0, isHeld: Bool = false, hasChangedOptions: Bool = false, isInDoubt: Bool = false, isReset: Bool = false, clearsHeartbeat: Bool = false) {
+        self.scheduledEventID = scheduledEventID
+        self.isHeld = isHeld
+        self.hasChangedOptions = hasChangedOptions
+        self.isInDoubt = isInDoubt
+        self.isReset = isReset
+        self.clearsHeartbeat = clearsHeartbeat
+    }
+}
+
+extension ActivityMarks: ProtobufMessage {
+    public typealias Raw = Raftoral__ActivityMarks
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__activity_marks__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ActivityMarks" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__activity_marks__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            scheduledEventID: raw.pointee.scheduled_event_id,
+            isHeld: raw.pointee.is_held != 0,
+            hasChangedOptions: raw.pointee.has_changed_options != 0,
+            isInDoubt: raw.pointee.is_in_doubt != 0,
+            isReset: raw.pointee.is_reset != 0,
+            clearsHeartbeat: raw.pointee.clears_heartbeat != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.clearsHeartbeat { writer.varint(6, self.clearsHeartbeat ? 1 : 0) }
+        if self.isReset { writer.varint(5, self.isReset ? 1 : 0) }
+        if self.isInDoubt { writer.varint(4, self.isInDoubt ? 1 : 0) }
+        if self.hasChangedOptions { writer.varint(3, self.hasChangedOptions ? 1 : 0) }
+        if self.isHeld { writer.varint(2, self.isHeld ? 1 : 0) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 

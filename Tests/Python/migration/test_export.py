@@ -137,6 +137,50 @@ def test_retries_act_once_across_a_move_and_continue_as_new(processes, old, new,
     retry_all(last)
 
 
+def test_an_update_that_waits_at_the_hold_acts_once(old, new):
+    request = update_request(old["wallet"], str(uuid.uuid4()), until="COMPLETED")
+    old["wallet"].run()
+    old["wallet"].begin("UpdateWorkflowExecution", **request)
+    messages = update_messages(old["wallet"].task(), "accept", "answer")
+    old.run("export", "--move", "--force", "--out", "move.jsonl")
+    new.take("move.jsonl")
+    answer_update(new["wallet"], new["wallet"].task(), messages)
+    continue_as_new(new["wallet"])
+    assert new["wallet"].call("UpdateWorkflowExecution", within=10, **request).outcome.success == Payloads(**payloads(1))
+
+
+def fail_in_an_outage(player):
+    """Returns the id of the run."""
+    run_id = player.run(player.schedule(retry_policy={"maximum_attempts": 1})).run_id
+    player.call("RespondActivityTaskFailed", task_token=player.activity_task().task_token, failure={"message": "503"})
+    player.complete(player.task(), command("fail_workflow_execution", failure={"message": "503"}))
+    return run_id
+
+
+def test_repairs_keep_keys_and_dismissals_across_a_move(old, new):
+    first_runs = {name: fail_in_an_outage(old[name]) for name in ("before", "after", "dismissed")}
+    old.run("workflow", "repair", "before", "--yes")
+    old.run("workflow", "dismiss", "dismissed", "--reason", "paid by hand")
+    old.run("export", "--move", "--out", "move.jsonl")
+    new.take("move.jsonl")
+    new.run("workflow", "repair", "after", "--yes")
+    for name in "before", "after":
+        new[name].complete(new[name].task())
+        assert new[name].activity_task().workflow_execution.run_id == first_runs[name]
+    assert "paid by hand" in "".join(new.run("workflow", "repair", "dismissed", "--yes", code=1))
+
+
+def test_the_activity_of_a_moved_repair_waits_for_the_replay(old, new):
+    fail_in_an_outage(old["order"])
+    old.run("workflow", "repair", "order", "--yes", "--step", "Pack")
+    old.run("export", "--move", "--out", "move.jsonl")
+    new.take("move.jsonl")
+    order = new["order"]
+    assert not order.call("PollActivityTaskQueue", within=3, task_queue=order.queue).task_token
+    order.complete(order.task())
+    assert order.activity_task().activity_id == "a"
+
+
 def test_a_retried_update_is_refused_if_its_run_has_not_moved(old, new):
     update_id = str(uuid.uuid4())
     first = old["wallet"].run().run_id

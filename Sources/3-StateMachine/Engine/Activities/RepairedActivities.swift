@@ -7,7 +7,7 @@ extension ActivityPart {
     /// What a run knows of the heartbeat details of an activity that has not completed.
     package enum Progress {
         case nothing, kept, lost
-        /// The activity ended below protocol level 9, on the source of an import, or before a reset.
+        /// The activity ended below protocol level 9, on the source of an import that does not say so, or before a reset.
         case unknown
     }
 

@@ -21,12 +21,12 @@ extension ExecutionCommand {
     ///   - byteCountMax: of the run's content in one command.
     package static func importing(
         _ state: ExecutionState, history: [UInt8], description: [UInt8], stage: RunStage, epoch: Epoch, pieceID: String,
-        byteCountMax: Int, stateVersion: String = "", recent: RecentRequests? = nil
+        byteCountMax: Int, stateVersion: String = "", unrecorded: UnrecordedState? = nil
     ) -> [ExecutionCommand] {
         let isSaved = stage == .saved && state.status == .running
         let content = ImportContent(
             state: state.encoded(), history: history, sourceDescription: isSaved ? description : [],
-            stateVersion: stateVersion, recentRequests: recent?.encoded() ?? []
+            stateVersion: stateVersion, unrecorded: unrecorded?.encoded() ?? []
         ).encoded()
         var (commands, offset): ([ExecutionCommand], Int) = ([], 0)
         while case let end = offset + max(1, byteCountMax), end < content.count {
@@ -71,8 +71,11 @@ extension ExecutionCommand.ImportRun: TransferCommand {
         var arrival = ArrivingRun(
             engine: engine, journal: journal, state: state, history: history, stateVersion: whole.stateVersion)
         arrival.prepare(stage, whole.sourceDescription, change)
-        if change.rules.movesRecentRequests, let recent = try? RecentRequests(stored: whole.recentRequests) {
-            arrival.state.restore(recent, at: change.now)
+        if change.rules.movesUnrecordedState, !whole.unrecorded.isEmpty {
+            guard let unrecorded = try? UnrecordedState(stored: whole.unrecorded) else {
+                throw .invalid("run \(execution.runID) has a malformed state")
+            }
+            arrival.state = unrecorded.added(to: arrival.state, at: change.now)
         }
         return .imported(try arrival.apply(&change))
     }

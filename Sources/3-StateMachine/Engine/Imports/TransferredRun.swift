@@ -6,7 +6,7 @@ extension TransferredRun {
     package var byteCount: Int {
         workflowID.utf8.count + runID.utf8.count + sourceNamespace.utf8.count + history.count + description.count
             + bufferedEvents.count + objectState.count + (object?.encoded().count ?? 0)
-            + (recentRequests?.encoded().count ?? 0)
+            + (unrecorded?.encoded().count ?? 0)
     }
 
     /// It is the state of an object, and has no history.

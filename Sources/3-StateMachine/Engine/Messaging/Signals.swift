@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngineMessages
+import RaftoralMessages
 import RaftoralTemporalMessages
 
 extension Execution { package var signals: SignalPart { SignalPart(run: self) } }
@@ -28,6 +29,8 @@ package struct SignalPart: RunPart {
     static let signalCountMax = 10_000
     /// Request ids of signals that a run knows, including those from the runs before it.
     static let signalIDByteCountMax = 12 << 20
+    /// The request ids of signals to earlier runs that an exported run takes along. The oldest is dropped first.
+    static let movedSignalIDByteCountMax = 1 << 20
     /// An ended run and its successor keep the request ids of recent signals, and at least so many: one of them may have ended the
     /// run before its sender got the answer.
     static let endedSignalCountMin = 16
@@ -134,6 +137,29 @@ package struct SignalPart: RunPart {
     }
 
     func obstacle(to _: Move) -> Move.Obstacle? { nil }
+
+    func pass(toExport export: inout Export) {
+        export.state.signalIDs = Self.moving(run.state.signalRequestIDs.prefix(Int(run.state.inheritedSignalCount)))
+    }
+
+    /// The newest ids that fit into an export, each with the bytes that frame it.
+    static func moving(_ inherited: ArraySlice<String>) -> [String] {
+        var (room, count) = (movedSignalIDByteCountMax, 0)
+        for id in inherited.reversed() {
+            room -= id.utf8.count + 4
+            if room >= 0 { count += 1 }
+        }
+        return Array(inherited.suffix(count))
+    }
+
+    func restore(_ unrecorded: UnrecordedState, at _: Int64) {
+        let inherited = unrecorded.signalIDs
+        // They came before the run began, so this time forgets none too early.
+        let latest = min(run.state.startedMilliseconds, run.state.signalMilliseconds.first ?? .max)
+        run.state.signalMilliseconds.insert(contentsOf: repeatElement(latest, count: inherited.count), at: 0)
+        run.state.signalRequestIDs.insert(contentsOf: inherited, at: 0)
+        run.state.inheritedSignalCount = Int64(inherited.count)
+    }
 
     var invariants: KeyValuePairs<String, Bool> {
         [

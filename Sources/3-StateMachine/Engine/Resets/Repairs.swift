@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngineMessages
+import RaftoralMessages
 import RaftoralTemporalMessages
 
 // A repair is a reset that gives some steps another try, and keeps the outcomes of all others that were open at its point.
@@ -33,6 +34,23 @@ extension ResetPart {
     /// The run id that the attempts of this activity see.
     func origin(ofEvent eventID: Int64) -> String {
         run.state.origins.first { eventID < $0.end }?.runID ?? run.state.runID
+    }
+
+    func pass(toExport export: inout Export) {
+        export.state.origins = run.state.origins.map { StepOrigin(runUUID: $0.runID, end: $0.end) }
+        export.state.awaitsFamilyMilliseconds = run.state.awaitsFamilyMilliseconds
+        export.state.resetRequestID = run.state.resetRequestID
+        export.state.dismissal = run.state.dismissal
+        export.state.isCancelledAfterEnd = run.state.isCancelledAfterEnd
+    }
+
+    func restore(_ unrecorded: UnrecordedState, at now: Int64) {
+        run.state.origins = unrecorded.origins.map { Origin(runID: $0.runUUID, end: $0.end) }
+        run.state.awaitsFamilyMilliseconds = min(
+            max(0, unrecorded.awaitsFamilyMilliseconds), now.saturatingSum(Self.awaitedFamilyMilliseconds))
+        run.state.resetRequestID = unrecorded.resetRequestID
+        run.state.dismissal = unrecorded.dismissal
+        run.state.isCancelledAfterEnd = unrecorded.isCancelledAfterEnd
     }
 }
 

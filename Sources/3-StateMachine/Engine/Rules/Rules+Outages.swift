@@ -34,8 +34,10 @@ extension Rules {
     var replaysAdmissionsOnce: Bool { isLevel10 }
     /// Update ids differ if their bytes do. Before: rebuilt runs, a task's commands and Swift's answers mixed up equivalent ones.
     var separatesEquivalentUpdates: Bool { isLevel10 }
-    /// A run recognizes retries after its import, and however long it was held. Before: those for earlier runs acted again.
-    var movesRecentRequests: Bool { isLevel10 }
+    /// An imported run gets what its history lacks. Before: retries for earlier runs acted again, and repaired steps got new keys.
+    var movesUnrecordedState: Bool { isLevel10 }
+    /// The time for the retry of an update begins again at the end of a hold. Before: a long hold used it up.
+    var expectsRetriesAfterHolds: Bool { isLevel10 }
     /// A task fails if it sets a memo's key in a second Unicode normalization. Before: that replaced the value of the first.
     var refusesEquivalentMemoKeys: Bool { isLevel10 }
     /// One entry can store a result and the decisions after it. Before: the call was refused.

@@ -1,5 +1,6 @@
 import RaftoralEngineMessages
 import RaftoralBase
+import RaftoralMessages
 
 /// One feature's share of a run. The stored state of a run is one message, so a part is a view of it. The line `State:` of a part's
 /// comment lists the fields that it owns: only the folders of its feature may name them, which `make check` holds.
@@ -9,14 +10,18 @@ import RaftoralBase
 ///
 /// The first four members have no default, so that no part omits a stage of its run's life.
 protocol RunPart {
-    /// A reset, a repair or an import rebuilds the run from its events. An export has no state, so an import has only this.
+    /// A reset, a repair or an import rebuilds the run from its events. An import from Temporal has only this.
     func replay(_ past: PastEvent)
     /// Gives the new run of a reset what the replayed events lack. It must not change this run, because a later part may refuse.
     func pass(toReset next: ResetRun, _ change: borrowing Change) throws(ExecutionRejection)
     /// This run has ended, and continue-as-new, a retry or a cron schedule begins the next one.
     func pass(toSuccessor next: Successor, _ change: borrowing Change)
-    /// Why the run cannot move to another cluster now, such as state that no event records.
+    /// Why the run cannot move to another cluster now, such as state that no export has.
     func obstacle(to move: Move) -> Move.Obstacle?
+    /// Gives an export what neither the history nor the description has.
+    func pass(toExport export: inout Export)
+    /// Takes that back in the other cluster, after the replay.
+    func restore(_ unrecorded: UnrecordedState, at now: Int64)
     /// The reset is certain. Takes from this run what only the new one may have.
     func yield(toReset next: ResetRun)
     /// Another run becomes the newest one of the workflow id, by whichever means. Gives it what belongs to that id.
@@ -48,6 +53,8 @@ protocol RunPart {
 
 extension RunPart {
     func pass(toNextRun _: inout ExecutionState, _: borrowing Change) {}
+    func pass(toExport _: inout Export) {}
+    func restore(_: UnrecordedState, at _: Int64) {}
     func yield(toReset _: ResetRun) {}
     var deadline: Int64? { nil }
     func advance(_: inout Change) { invariantBroken("only a part with a deadline advances") }
@@ -194,6 +201,17 @@ enum Parts {
         let change: Change
 
         func visit(_ part: some RunPart, _ next: inout ExecutionState) { part.pass(toNextRun: &next, change) }
+    }
+
+    struct PassToExport: PartVisitor {
+        func visit(_ part: some RunPart, _ export: inout Export) { part.pass(toExport: &export) }
+    }
+
+    struct Restore: PartVisitor {
+        let unrecorded: UnrecordedState
+        let now: Int64
+
+        func visit(_ part: some RunPart, _: inout Void) { part.restore(unrecorded, at: now) }
     }
 
     struct BrokenInvariant: PartVisitor {

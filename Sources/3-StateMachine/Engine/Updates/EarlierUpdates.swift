@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngineMessages
+import RaftoralMessages
 
 // A caller whose call is interrupted sends its update again, by workflow id. The run that has accepted it may have ended by then. So
 // each run passes its recent updates to the next run of that id. As with Temporal, an id that the caller has chosen is free for the
@@ -61,13 +62,46 @@ extension UpdatePart {
 
     /// A held run refuses retries, so the time for them begins again at its release.
     func expectRepetitions(afterHoldSince held: Int64, _ change: borrowing Change) {
-        guard change.rules.movesRecentRequests, held > 0 else { return }
-        for (index, update) in all.enumerated() where remembered(update)?.isRecent(at: held) == true {
-            expectRepetition(at: index, change)
+        guard change.rules.expectsRetriesAfterHolds, held > 0 else { return }
+        for (index, update) in all.enumerated() where update.askedMilliseconds > 0 {
+            if Self.isRecent(update.askedMilliseconds, at: held) { expectRepetition(at: index, change) }
         }
         for (index, earlier) in run.state.earlierUpdates.enumerated() where earlier.isRecent(at: held) {
             run.state.earlierUpdates[index].askedMilliseconds = change.now
         }
+    }
+
+    var earlierTakers: [LogIndex] { run.state.earlierUpdates.filter(\.runID.isEmpty).map(\.run) }
+
+    func pass(toExport export: inout Export) {
+        export.state.updates = all.filter { $0.askedMilliseconds > 0 }.map {
+            RecentUpdate(fingerprint: Self.fingerprint(of: $0.updateID), askedMilliseconds: $0.askedMilliseconds)
+        }
+        export.state.earlierUpdates = run.state.earlierUpdates.map { [runIDs = export.runIDs] in
+            RecentUpdate(
+                fingerprint: $0.fingerprint, askedMilliseconds: $0.askedMilliseconds,
+                runUUID: runIDs[$0.run] ?? $0.runID)
+        }
+    }
+
+    /// An update that was recent when the source's hold began is recent at its arrival. The source's clock may be ahead.
+    func restore(_ unrecorded: UnrecordedState, at now: Int64) {
+        func time(of update: RecentUpdate) -> Int64 {
+            let (asked, held) = (max(0, update.askedMilliseconds), unrecorded.heldMilliseconds)
+            return held > 0 && Self.isRecent(asked, at: held) ? now : min(now, asked)
+        }
+        run.state.earlierUpdates = unrecorded.earlierUpdates.map {
+            EarlierUpdate(fingerprint: $0.fingerprint, askedMilliseconds: time(of: $0), runID: $0.runUUID)
+        }
+        let times = Dictionary(unrecorded.updates.map { ($0.fingerprint, time(of: $0)) }, uniquingKeysWith: max)
+        for index in all.indices {
+            let time = times[Self.fingerprint(of: all[index].updateID)]
+            run.state.updates[index].askedMilliseconds = time ?? 0
+        }
+    }
+
+    fileprivate static func isRecent(_ askedMilliseconds: Int64, at now: Int64) -> Bool {
+        now < askedMilliseconds.saturatingSum(rememberedUpdateMillisecondsMax)
     }
 
     fileprivate func forget(_ updateID: String, takenBy taker: LogIndex, _ rules: Rules) {
@@ -78,14 +112,14 @@ extension UpdatePart {
         run.state.earlierUpdates.removeAll { ($0.run == taker || !$0.runID.isEmpty) && $0.fingerprint == fingerprint }
     }
 
-    func remembered(_ update: WorkflowUpdate) -> EarlierUpdate? {
+    private func remembered(_ update: WorkflowUpdate) -> EarlierUpdate? {
         guard update.acceptedEventID > 0, update.askedMilliseconds > 0 else { return nil }
         return EarlierUpdate(
             fingerprint: Self.fingerprint(of: update.updateID), run: run.id.index,
             askedMilliseconds: update.askedMilliseconds)
     }
 
-    static func fingerprint(of updateID: String) -> UInt64 {
+    private static func fingerprint(of updateID: String) -> UInt64 {
         var hash = StableHash()
         hash.add(updateID)
         return hash.mixed
@@ -93,9 +127,7 @@ extension UpdatePart {
 }
 
 extension EarlierUpdate {
-    func isRecent(at now: Int64) -> Bool {
-        now < askedMilliseconds.saturatingSum(UpdatePart.rememberedUpdateMillisecondsMax)
-    }
+    fileprivate func isRecent(at now: Int64) -> Bool { UpdatePart.isRecent(askedMilliseconds, at: now) }
 }
 
 extension ExecutionCommand.ForgetUpdate: EngineCommand {

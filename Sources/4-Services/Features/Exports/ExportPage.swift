@@ -172,10 +172,10 @@ final class ExportPage {
             for event in run.state.bufferedEvents where run.isRunning {
                 result.bufferedEvents.appendField(HistoryField.events, event.encoded())
             }
-            result.recentRequests = try RecentRequests(of: run, runID: runID)
+            result.unrecorded = try UnrecordedState(of: run, runID: runID)
             let byteCount =
                 result.description.count + result.bufferedEvents.count + (result.object?.encoded().count ?? 0)
-                + (result.recentRequests?.encoded().count ?? 0)
+                + (result.unrecorded?.encoded().count ?? 0)
             guard byteCount <= Self.descriptionByteCountMax else {
                 return
                     "its description and buffered events exceed \(Self.descriptionByteCountMax) bytes: let its tasks end"

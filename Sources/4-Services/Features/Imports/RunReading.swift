@@ -73,7 +73,7 @@ struct RunReading: Sendable {
                     state, history: history, description: run.description,
                     stage: RunStage(rawValue: run.stage.rawValue), epoch: epoch, pieceID: pieceID,
                     byteCountMax: pieceByteCount, stateVersion: run.object?.stateVersion ?? "",
-                    recent: run.recentRequests))
+                    unrecorded: run.unrecorded))
         }
         return change
     }

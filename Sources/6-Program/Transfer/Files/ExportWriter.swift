@@ -50,7 +50,7 @@ package final class ExportWriter: @unchecked Sendable {
                 bufferedEvents: run.bufferedEvents)
             (line.isHeld, line.heldMilliseconds) = (isMove && run.stage == .exported, run.heldMilliseconds)
             (line.object, line.state) = (run.object?.encoded() ?? [], run.objectState)
-            line.recentRequests = run.recentRequests?.encoded() ?? []
+            line.unrecorded = run.unrecorded?.encoded() ?? []
             do {
                 if let histories, !run.isState {
                     line.historyFile = "\(Self.safe(run.workflowID))_\(Self.safe(run.runID)).json"

@@ -131,7 +131,7 @@ struct RunFiles {
             workflowID: line.workflowID, runID: line.runID, history: line.history, description: line.description,
             bufferedEvents: line.bufferedEvents, stage: isFenced ? .fenced : .copied,
             heldMilliseconds: line.heldMilliseconds, object: object, objectState: line.state,
-            recentRequests: line.recentRequests.isEmpty ? nil : try RecentRequests(decoding: line.recentRequests))
+            unrecorded: line.unrecorded.isEmpty ? nil : try UnrecordedState(decoding: line.unrecorded))
     }
 
     private func history(in name: String) throws -> [UInt8] {

@@ -233,9 +233,9 @@ struct  Raftoral__Engine__ImportContent
    */
   char *state_version;
   /*
-   * raftoral.RecentRequests
+   * raftoral.UnrecordedState
    */
-  ProtobufCBinaryData recent_requests;
+  ProtobufCBinaryData unrecorded;
 };
 #define RAFTORAL__ENGINE__IMPORT_CONTENT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__import_content__descriptor) \

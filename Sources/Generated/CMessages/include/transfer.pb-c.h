@@ -16,7 +16,9 @@ PROTOBUF_C__BEGIN_DECLS
 
 
 typedef struct Raftoral__TransferredRun Raftoral__TransferredRun;
-typedef struct Raftoral__RecentRequests Raftoral__RecentRequests;
+typedef struct Raftoral__UnrecordedState Raftoral__UnrecordedState;
+typedef struct Raftoral__StepOrigin Raftoral__StepOrigin;
+typedef struct Raftoral__ActivityMarks Raftoral__ActivityMarks;
 typedef struct Raftoral__RecentUpdate Raftoral__RecentUpdate;
 typedef struct Raftoral__TransferredObject Raftoral__TransferredObject;
 typedef struct Raftoral__ImportRecord Raftoral__ImportRecord;
@@ -195,7 +197,7 @@ struct  Raftoral__TransferredRun
    * temporal.api.common.v1.Payloads. A state has this instead of a history and a description
    */
   ProtobufCBinaryData object_state;
-  Raftoral__RecentRequests *recent_requests;
+  Raftoral__UnrecordedState *unrecorded;
 };
 #define RAFTORAL__TRANSFERRED_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__transferred_run__descriptor) \
@@ -203,11 +205,19 @@ struct  Raftoral__TransferredRun
 
 
 /*
- * How a run recognizes retried requests, as far as its history does not say so. A cluster below protocol level 10 ignores it.
+ * What decides how a run continues, and is neither in its history nor in its description. Only an export has it, and a cluster below
+ * protocol level 10 ignores it.
  */
-struct  Raftoral__RecentRequests
+struct  Raftoral__UnrecordedState
 {
   ProtobufCMessage base;
+  /*
+   * of a held run: when the hold began
+   */
+  int64_t held_milliseconds;
+  /*
+   * By these it recognizes retried requests.
+   */
   /*
    * the request ids of signals to earlier runs, oldest first
    */
@@ -223,14 +233,67 @@ struct  Raftoral__RecentRequests
    */
   size_t n_earlier_updates;
   Raftoral__RecentUpdate **earlier_updates;
+  char *reset_request_id;
   /*
-   * of a held run: when the hold began
+   * What repairs have left.
    */
-  int64_t held_milliseconds;
+  size_t n_origins;
+  Raftoral__StepOrigin **origins;
+  /*
+   * until then its signals wait for ended runs of its tree
+   */
+  int64_t awaits_family_milliseconds;
+  /*
+   * until its code has replayed the history
+   */
+  protobuf_c_boolean holds_repaired_activities;
+  /*
+   * What a later repair needs.
+   */
+  /*
+   * no activity that has failed from this event on had heartbeat details or changed options
+   */
+  int64_t plain_failures_event_id;
+  char *dismissal;
+  protobuf_c_boolean is_cancelled_after_end;
+  size_t n_activities;
+  Raftoral__ActivityMarks **activities;
 };
-#define RAFTORAL__RECENT_REQUESTS__INIT \
- { PROTOBUF_C_MESSAGE_INIT (&raftoral__recent_requests__descriptor) \
-    , 0,NULL, 0,NULL, 0,NULL, 0 }
+#define RAFTORAL__UNRECORDED_STATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__unrecorded_state__descriptor) \
+    , 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL }
+
+
+/*
+ * The activities before the event `end`, and after those of the origin before it, see this run id in their idempotency keys.
+ */
+struct  Raftoral__StepOrigin
+{
+  ProtobufCMessage base;
+  char *run_uuid;
+  int64_t end;
+};
+#define RAFTORAL__STEP_ORIGIN__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__step_origin__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__ActivityMarks
+{
+  ProtobufCMessage base;
+  int64_t scheduled_event_id;
+  protobuf_c_boolean is_held;
+  protobuf_c_boolean has_changed_options;
+  /*
+   * Of an attempt that a worker has.
+   */
+  protobuf_c_boolean is_in_doubt;
+  protobuf_c_boolean is_reset;
+  protobuf_c_boolean clears_heartbeat;
+};
+#define RAFTORAL__ACTIVITY_MARKS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__activity_marks__descriptor) \
+    , 0, 0, 0, 0, 0, 0 }
 
 
 struct  Raftoral__RecentUpdate
@@ -769,24 +832,62 @@ Raftoral__TransferredRun *
 void   raftoral__transferred_run__free_unpacked
                      (Raftoral__TransferredRun *message,
                       ProtobufCAllocator *allocator);
-/* Raftoral__RecentRequests methods */
-void   raftoral__recent_requests__init
-                     (Raftoral__RecentRequests         *message);
-size_t raftoral__recent_requests__get_packed_size
-                     (const Raftoral__RecentRequests   *message);
-size_t raftoral__recent_requests__pack
-                     (const Raftoral__RecentRequests   *message,
+/* Raftoral__UnrecordedState methods */
+void   raftoral__unrecorded_state__init
+                     (Raftoral__UnrecordedState         *message);
+size_t raftoral__unrecorded_state__get_packed_size
+                     (const Raftoral__UnrecordedState   *message);
+size_t raftoral__unrecorded_state__pack
+                     (const Raftoral__UnrecordedState   *message,
                       uint8_t             *out);
-size_t raftoral__recent_requests__pack_to_buffer
-                     (const Raftoral__RecentRequests   *message,
+size_t raftoral__unrecorded_state__pack_to_buffer
+                     (const Raftoral__UnrecordedState   *message,
                       ProtobufCBuffer     *buffer);
-Raftoral__RecentRequests *
-       raftoral__recent_requests__unpack
+Raftoral__UnrecordedState *
+       raftoral__unrecorded_state__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__recent_requests__free_unpacked
-                     (Raftoral__RecentRequests *message,
+void   raftoral__unrecorded_state__free_unpacked
+                     (Raftoral__UnrecordedState *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__StepOrigin methods */
+void   raftoral__step_origin__init
+                     (Raftoral__StepOrigin         *message);
+size_t raftoral__step_origin__get_packed_size
+                     (const Raftoral__StepOrigin   *message);
+size_t raftoral__step_origin__pack
+                     (const Raftoral__StepOrigin   *message,
+                      uint8_t             *out);
+size_t raftoral__step_origin__pack_to_buffer
+                     (const Raftoral__StepOrigin   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__StepOrigin *
+       raftoral__step_origin__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__step_origin__free_unpacked
+                     (Raftoral__StepOrigin *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__ActivityMarks methods */
+void   raftoral__activity_marks__init
+                     (Raftoral__ActivityMarks         *message);
+size_t raftoral__activity_marks__get_packed_size
+                     (const Raftoral__ActivityMarks   *message);
+size_t raftoral__activity_marks__pack
+                     (const Raftoral__ActivityMarks   *message,
+                      uint8_t             *out);
+size_t raftoral__activity_marks__pack_to_buffer
+                     (const Raftoral__ActivityMarks   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ActivityMarks *
+       raftoral__activity_marks__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__activity_marks__free_unpacked
+                     (Raftoral__ActivityMarks *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__RecentUpdate methods */
 void   raftoral__recent_update__init
@@ -1287,8 +1388,14 @@ void   raftoral__import_setting_response__free_unpacked
 typedef void (*Raftoral__TransferredRun_Closure)
                  (const Raftoral__TransferredRun *message,
                   void *closure_data);
-typedef void (*Raftoral__RecentRequests_Closure)
-                 (const Raftoral__RecentRequests *message,
+typedef void (*Raftoral__UnrecordedState_Closure)
+                 (const Raftoral__UnrecordedState *message,
+                  void *closure_data);
+typedef void (*Raftoral__StepOrigin_Closure)
+                 (const Raftoral__StepOrigin *message,
+                  void *closure_data);
+typedef void (*Raftoral__ActivityMarks_Closure)
+                 (const Raftoral__ActivityMarks *message,
                   void *closure_data);
 typedef void (*Raftoral__RecentUpdate_Closure)
                  (const Raftoral__RecentUpdate *message,
@@ -1509,7 +1616,9 @@ extern const ProtobufCEnumDescriptor    raftoral__import_phase__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__closure__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__import_outcome__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor;
-extern const ProtobufCMessageDescriptor raftoral__recent_requests__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__unrecorded_state__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__step_origin__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__activity_marks__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__recent_update__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__transferred_object__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__import_record__descriptor;

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngineMessages
+import RaftoralMessages
 import RaftoralTemporalMessages
 
 // What keeps a run with a consistent history from being imported.
@@ -12,6 +13,7 @@ extension RunBuilder {
         guard start.workflowID.isEmpty || start.workflowID.isExactly(transferred.workflowID) else {
             throw .damage("the history is of another workflow", at: 1)
         }
+        guard transferred.unrecorded?.isValid != false else { throw .damage("its unrecorded state is malformed") }
         guard start.attempt <= ForeignDescription.attemptCountMax else {
             throw .obstacle("the workflow has had more than \(ForeignDescription.attemptCountMax) attempts", at: 1)
         }

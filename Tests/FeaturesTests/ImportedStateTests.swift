@@ -88,9 +88,7 @@ extension ExecutionState {
         let attempts = (activities + abandonedActivities).map { one -> [Any?] in
             var options = one.options
             options.taskQueue?.kind = .normal
-            // Each cluster gives its own ids to pauses.
             var pause = one.pause
-            pause?.pauseID = one.isExhausted ? 1 : 0
             // No description says that an attempt is overdue. Its deadline marks it again after an import.
             var unmarked = one
             unmarked.overdueIndex = 0

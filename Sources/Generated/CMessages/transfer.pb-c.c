@@ -1770,7 +1770,7 @@ const ProtobufCMessageDescriptor raftoral__step_origin__descriptor =
   (ProtobufCMessageInit) raftoral__step_origin__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__activity_marks__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__activity_marks__field_descriptors[7] =
 {
   {
     "scheduled_event_id",
@@ -1844,6 +1844,18 @@ static const ProtobufCFieldDescriptor raftoral__activity_marks__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "pause_id",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ActivityMarks, pause_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__activity_marks__field_indices_by_name[] = {
   5,   /* field[5] = clears_heartbeat */
@@ -1851,12 +1863,13 @@ static const unsigned raftoral__activity_marks__field_indices_by_name[] = {
   1,   /* field[1] = is_held */
   3,   /* field[3] = is_in_doubt */
   4,   /* field[4] = is_reset */
+  6,   /* field[6] = pause_id */
   0,   /* field[0] = scheduled_event_id */
 };
 static const ProtobufCIntRange raftoral__activity_marks__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__activity_marks__descriptor =
 {
@@ -1866,7 +1879,7 @@ const ProtobufCMessageDescriptor raftoral__activity_marks__descriptor =
   "Raftoral__ActivityMarks",
   "raftoral",
   sizeof(Raftoral__ActivityMarks),
-  6,
+  7,
   raftoral__activity_marks__field_descriptors,
   raftoral__activity_marks__field_indices_by_name,
   1,  raftoral__activity_marks__number_ranges,

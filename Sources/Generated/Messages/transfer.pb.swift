@@ -425,14 +425,17 @@ public struct ActivityMarks: WireMessage {
     public var isInDoubt: Bool
     public var isReset: Bool
     public var clearsHeartbeat: Bool
+    /// Of a step whose attempts are used up.
+    public var pauseID: UInt64
 
-    public init(scheduledEventID: Int64 = 0, isHeld: Bool = false, hasChangedOptions: Bool = false, isInDoubt: Bool = false, isReset: Bool = false, clearsHeartbeat: Bool = false) {
+    public init(scheduledEventID: Int64 = 0, isHeld: Bool = false, hasChangedOptions: Bool = false, isInDoubt: Bool = false, isReset: Bool = false, clearsHeartbeat: Bool = false, pauseID: UInt64 = 0) {
         self.scheduledEventID = scheduledEventID
         self.isHeld = isHeld
         self.hasChangedOptions = hasChangedOptions
         self.isInDoubt = isInDoubt
         self.isReset = isReset
         self.clearsHeartbeat = clearsHeartbeat
+        self.pauseID = pauseID
     }
 }
 
@@ -456,11 +459,13 @@ extension ActivityMarks: ProtobufMessage {
             hasChangedOptions: raw.pointee.has_changed_options != 0,
             isInDoubt: raw.pointee.is_in_doubt != 0,
             isReset: raw.pointee.is_reset != 0,
-            clearsHeartbeat: raw.pointee.clears_heartbeat != 0)
+            clearsHeartbeat: raw.pointee.clears_heartbeat != 0,
+            pauseID: raw.pointee.pause_id)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.pauseID != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.pauseID)) }
         if self.clearsHeartbeat { writer.varint(6, self.clearsHeartbeat ? 1 : 0) }
         if self.isReset { writer.varint(5, self.isReset ? 1 : 0) }
         if self.isInDoubt { writer.varint(4, self.isInDoubt ? 1 : 0) }

@@ -181,6 +181,16 @@ def test_the_activity_of_a_moved_repair_waits_for_the_replay(old, new):
     assert order.activity_task().activity_id == "a"
 
 
+def test_a_paused_step_keeps_the_id_of_its_pause(old, new):
+    order = old["order"]
+    order.run(order.schedule(retry_policy={"maximum_attempts": 1, "non_retryable_error_types": ["RaftoralOnMaxAttempts:pause"]}))
+    order.call("RespondActivityTaskFailed", task_token=order.activity_task().task_token, failure={"message": "503"})
+    (paused,) = old.json("step", "list")["steps"]
+    old.run("export", "--move", "--out", "move.jsonl")
+    new.take("move.jsonl")
+    assert [step["pauseID"] for step in new.json("step", "list")["steps"]] == [paused["pauseID"]]
+
+
 def test_a_retried_update_is_refused_if_its_run_has_not_moved(old, new):
     update_id = str(uuid.uuid4())
     first = old["wallet"].run().run_id

@@ -23,14 +23,14 @@ FATES = {
             lingering_attempts transfer taken_deliveries""",
         REFUSED: "function swift_pauses open_swift_steps operations callbacks remote_outbox turns activity operation",
         "a backoff or a diagnosis begins anew": "next_attempt spoilt_task_count outbox_milliseconds outbox_wait_milliseconds trouble",
-        "the retry has a token or a pause id of this cluster": "decided_step answer_fingerprints",
+        "the retry is refused, because its token or its pause is over": "decided_step answer_fingerprints",
         "a repair needs consent without it": "failed_activities late_operations",
     },
     "PendingActivity": {
         DERIVED: """scheduled_event_id attributes attempt scheduled_milliseconds attempt_milliseconds queued started_milliseconds identity
-            heartbeat_details heartbeat_milliseconds last_failure cancel_requested_event_id ended_milliseconds pause option_byte_count
+            heartbeat_details heartbeat_milliseconds last_failure cancel_requested_event_id ended_milliseconds option_byte_count
             version former_attempt_count waits_on_timeout""",
-        EXPORTED: "is_held has_changed_options is_in_doubt reset clears_heartbeat",
+        EXPORTED: "pause is_held has_changed_options is_in_doubt reset clears_heartbeat",
         LOCAL: "started_index request_id token_check slot overdue_index lease_end_milliseconds timeout_end_milliseconds",
         "a backoff or a diagnosis begins anew": "return_count return_message deferral_count",
         "an operator's command does not follow a move": "control_fingerprints",

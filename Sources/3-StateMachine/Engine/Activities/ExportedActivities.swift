@@ -28,7 +28,8 @@ extension PendingActivity {
     fileprivate func marks(mayBeHeld: Bool) -> ActivityMarks? {
         let marks = ActivityMarks(
             scheduledEventID: scheduledEventID, isHeld: isHeld && mayBeHeld, hasChangedOptions: hasChangedOptions,
-            isInDoubt: isInDoubt && isStarted, isReset: isReset, clearsHeartbeat: clearsHeartbeat)
+            isInDoubt: isInDoubt && isStarted, isReset: isReset, clearsHeartbeat: clearsHeartbeat,
+            pauseID: pause?.pauseID ?? 0)
         return marks == ActivityMarks(scheduledEventID: scheduledEventID) ? nil : marks
     }
 
@@ -36,6 +37,7 @@ extension PendingActivity {
         guard let own = marks[scheduledEventID] else { return }
         if own.isHeld, mayBeHeld { isHeld = true }
         hasChangedOptions = own.hasChangedOptions
+        if isExhausted, own.pauseID > 0 { pause?.pauseID = own.pauseID }
         if isStarted { (isInDoubt, isReset, clearsHeartbeat) = (own.isInDoubt, own.isReset, own.clearsHeartbeat) }
     }
 }

@@ -290,10 +290,14 @@ struct  Raftoral__ActivityMarks
   protobuf_c_boolean is_in_doubt;
   protobuf_c_boolean is_reset;
   protobuf_c_boolean clears_heartbeat;
+  /*
+   * of a step whose attempts are used up
+   */
+  uint64_t pause_id;
 };
 #define RAFTORAL__ACTIVITY_MARKS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__activity_marks__descriptor) \
-    , 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Raftoral__RecentUpdate

@@ -58,7 +58,7 @@ struct ForeignDescription {
             if let info = described[UTF8Key(activity.id)] {
                 try activity.take(info)
                 if let pause = activity.pause, pause.identity == ActivityPause.exhaustionIdentity, !activity.isStarted {
-                    // Any id will do that no later pause gets, and those have the index of their entry.
+                    // No later pause gets this id, because those have the index of their entry. An export has the real one.
                     activity.pause = ActivityPause(exhaustedAt: pause.milliseconds, id: 1)
                 }
             } else if isFinal {

@@ -191,6 +191,26 @@ def test_a_paused_step_keeps_the_id_of_its_pause(old, new):
     assert [step["pauseID"] for step in new.json("step", "list")["steps"]] == [paused["pauseID"]]
 
 
+def test_only_the_cluster_that_a_failure_has_moved_to_repairs_it(old, new):
+    def move(source, target, out):
+        source.run("export", "--move", "--query", "WorkflowType = 'Order'", "--out", out)
+        target.take(out)
+        source.run("export", "--finish", out, "--yes")
+
+    def refusal(side, name):
+        return "".join(side.run("workflow", "repair", name, "--yes", code=1))
+
+    for name in "open", "shipped":
+        fail_in_an_outage(old[name])
+    move(old, new, "first.jsonl")
+    assert "has moved to another cluster" in refusal(old, "open")
+    move(old, new, "second.jsonl")
+    new.run("workflow", "dismiss", "shipped", "--reason", "by hand")
+    move(new, old, "back.jsonl")
+    assert "by hand" in refusal(old, "shipped") and "has moved to another cluster" in refusal(new, "open")
+    old.run("workflow", "repair", "open", "--yes")
+
+
 def test_a_retried_update_is_refused_if_its_run_has_not_moved(old, new):
     update_id = str(uuid.uuid4())
     first = old["wallet"].run().run_id

@@ -119,7 +119,10 @@ private struct ArrivingRun {
         if let other = engine.cache[RunName.runID(UTF8Key(state.runID))], engine.isFrozen(other) {
             throw .unavailable("a namespace that is moving has the id of \(name): try again after the split")
         }
-        if let known, let outcome = try outcome(keeping: known) { return outcome }
+        if let known, let outcome = try outcome(keeping: known) {
+            known.reset.takeDecisions(of: state, isMove: journal.closesNamespace, in: engine, &change)
+            return outcome
+        }
         let isLate = journal.phase == .releasing || journal.phase == .released
         guard journal.phase == .copying || isLate && !isRunning else {
             throw engine.imports.refusal(to: "take \(name)")

@@ -15,6 +15,23 @@ extension ExecutionState {
 }
 
 extension ResetPart {
+    /// The reason with which a move dismisses the failures that its source keeps.
+    package static let movedDismissal = "it has moved to another cluster"
+
+    /// An import brings this ended run again, with what was decided about it in the other cluster.
+    /// - Parameter isMove: that cluster gives the run up.
+    func takeDecisions(of copy: ExecutionState, isMove: Bool, in engine: ExecutionMachine, _ change: inout Change) {
+        guard change.rules.movesUnrecordedState, run.state.isUnresolved, copy.isUnresolved else { return }
+        let isOpen = run.state.dismissal.isEmpty || isMove && run.state.dismissal == Self.movedDismissal
+        let dismissal = isOpen && copy.dismissal != Self.movedDismissal ? copy.dismissal : run.state.dismissal
+        let isCancelled = run.state.isCancelledAfterEnd || copy.isCancelledAfterEnd
+        guard (dismissal, isCancelled) != (run.state.dismissal, run.state.isCancelledAfterEnd) else { return }
+        engine.update(run, &change) { run, _ in
+            run.state.dismissal = dismissal
+            run.state.isCancelledAfterEnd = isCancelled
+        }
+    }
+
     /// The caller hears that its request has succeeded, so no repair may ignore it.
     func noteCancellation(afterEndIn engine: ExecutionMachine, _ change: inout Change) {
         guard engine.rules.decidesAboutEndedRuns, run.state.isUnresolved, !run.state.isCancelledAfterEnd else { return }

@@ -299,6 +299,8 @@ package final class RunExport {
         while let batch = try await work.run({ try supply.next() }) {
             for run in batch.omitted { fail(run.workflowID, run.runID, run.problem) }
             try await resolve(batch.runs.filter { $0.stage == .fenced }, deletes: true)
+            // Without a query, the closed namespace refuses repairs.
+            if !manifest.query.isEmpty { try await dismissFailures(among: batch.runs) }
         }
         for schedule in moved where report.problems == 0 {
             try await schedule.retire(on: cluster, context)
@@ -306,6 +308,21 @@ package final class RunExport {
         var isOver = manifest.query.isEmpty && report.problems == 0
         if isOver { try await pages(.held) { if !$0.runs.isEmpty { isOver = false } } }
         try await cluster.setGate { if isOver, $0.closure == .exporting { $0.closure = .exported } }
+    }
+
+    /// Both clusters have the ended runs, and only the other one may repair them without consent.
+    private func dismissFailures(among runs: [TransferredRun]) async throws {
+        let failed = try runs.filter { run in
+            let found = try Temporal.DescribeWorkflowExecutionResponse(decoding: run.description)
+            return !run.isOfKey && [.failed, .timedOut, .terminated].contains(found.workflowExecutionInfo?.status)
+        }
+        _ = try await context.map(failed, width: 64) { [cluster] run in
+            let request = DismissFailureRequest(
+                namespace: cluster.namespace, workflowID: run.workflowID, runUUID: run.runID,
+                reason: ResetPart.movedDismissal)
+            // The run was reset or has expired, or the cluster is of an earlier release.
+            return try await cluster.call(request, tolerating: [.failedPrecondition, .notFound, .unimplemented])
+        }
     }
 
     private func resolve(_ runs: [TransferredRun], deletes: Bool) async throws {

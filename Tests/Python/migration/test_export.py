@@ -211,6 +211,16 @@ def test_only_the_cluster_that_a_failure_has_moved_to_repairs_it(old, new):
     old.run("workflow", "repair", "open", "--yes")
 
 
+def test_a_moved_failure_needs_consent_after_its_source_has_opened_again(old, new):
+    fail_in_an_outage(old["order"])
+    old.run("export", "--move", "--out", "move.jsonl")
+    new.take("move.jsonl")
+    old.run("export", "--finish", "move.jsonl", "--yes")
+    old.run("import", "--open", "--yes")
+    assert "has moved to another cluster" in "".join(old.run("workflow", "repair", "order", "--yes", code=1))
+    new.run("workflow", "repair", "order", "--yes")
+
+
 def test_a_retried_update_is_refused_if_its_run_has_not_moved(old, new):
     update_id = str(uuid.uuid4())
     first = old["wallet"].run().run_id

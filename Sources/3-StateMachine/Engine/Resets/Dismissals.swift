@@ -45,7 +45,8 @@ extension ExecutionCommand.DismissFailure: EngineCommand {
 
     static var requiredLevel: UInt32 { Version.applicationsLevel }
     var runTarget: Target { Target(execution) }
-    var traits: CommandTraits { .isJobStep }
+    /// The end of a move passes its closed namespace. Any other dismissal there would not reach the cluster that repairs the run.
+    var traits: CommandTraits { reason == ResetPart.movedDismissal ? [.isJobStep, .passesHoldsIfEnded] : .isJobStep }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.find(execution)

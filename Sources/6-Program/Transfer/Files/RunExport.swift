@@ -296,12 +296,13 @@ package final class RunExport {
         }
         for schedule in moved { try await schedule.dropWaitingActions(on: cluster) }
         try await manifest.classes.closeForGood(query: manifest.query, on: cluster)
+        var failed: [Temporal.WorkflowExecution] = []
         while let batch = try await work.run({ try supply.next() }) {
             for run in batch.omitted { fail(run.workflowID, run.runID, run.problem) }
             try await resolve(batch.runs.filter { $0.stage == .fenced }, deletes: true)
-            // Without a query, the closed namespace refuses repairs.
-            if !manifest.query.isEmpty { try await dismissFailures(among: batch.runs) }
+            failed += try batch.runs.compactMap(Self.failure)
         }
+        if report.problems == 0 { try await dismiss(failed) }
         for schedule in moved where report.problems == 0 {
             try await schedule.retire(on: cluster, context)
         }
@@ -310,12 +311,14 @@ package final class RunExport {
         try await cluster.setGate { if isOver, $0.closure == .exporting { $0.closure = .exported } }
     }
 
+    /// Nil unless a repair could continue the run.
+    private static func failure(_ run: TransferredRun) throws -> Temporal.WorkflowExecution? {
+        let info = try Temporal.DescribeWorkflowExecutionResponse(decoding: run.description).workflowExecutionInfo
+        return !run.isOfKey && [.failed, .timedOut, .terminated].contains(info?.status) ? info?.execution : nil
+    }
+
     /// Both clusters have the ended runs, and only the other one may repair them without consent.
-    private func dismissFailures(among runs: [TransferredRun]) async throws {
-        let failed = try runs.filter { run in
-            let found = try Temporal.DescribeWorkflowExecutionResponse(decoding: run.description)
-            return !run.isOfKey && [.failed, .timedOut, .terminated].contains(found.workflowExecutionInfo?.status)
-        }
+    private func dismiss(_ failed: [Temporal.WorkflowExecution]) async throws {
         _ = try await context.map(failed, width: 64) { [cluster] run in
             let request = DismissFailureRequest(
                 namespace: cluster.namespace, workflowID: run.workflowID, runUUID: run.runID,

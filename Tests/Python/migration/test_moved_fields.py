@@ -47,5 +47,6 @@ FATES = {
 
 @pytest.mark.parametrize("message", FATES)
 def test_each_field_of_a_run_has_its_fate_in_a_move(message):
-    body = re.search(rf"^message {message} {{$(.*?)^}}", (REPOSITORY / "proto/temporal/engine.proto").read_text(), re.M | re.S)[1]
-    assert sorted(re.findall(r"^[ \w.]+ (\w+) = \d+;", body, re.M)) == sorted(" ".join(FATES[message].values()).split())
+    contract = (REPOSITORY / "proto/temporal/engine.proto").read_text()
+    body = contract.split(f"\nmessage {message} {{\n")[1].split("\n}")[0]
+    assert sorted(re.findall(r"^[ \w.]+ (\w+) = \d+;", body, re.MULTILINE)) == sorted(" ".join(FATES[message].values()).split())

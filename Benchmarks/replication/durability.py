@@ -204,7 +204,8 @@ def catch_up(directory, keys, name):
         away = [window() for _ in range(3)]
         ours.launch(behind, fresh=False)
         began, during = time.perf_counter(), []
-        while applied(behind) < applied(leader) - 20_000:
+        # On a slow machine, the follower is never that far behind.
+        while not during or applied(behind) < applied(leader) - 20_000:
             assert time.perf_counter() - began < 600, "the follower does not catch up"
             rate = window()
             during.append(rate)

@@ -33,6 +33,38 @@ final class CopyOnWriteTests: XCTestCase {
         XCTAssertFalse(log.isShortOfSpace)
     }
 
+    func test_aFailureWhileARefusedBatchIsErasedLeavesNoDamage() throws {
+        for seed in 0..<3_000 as Range<UInt64> {
+            let disk = FaultDisk(seed: seed)
+            let fixture = LogFixture(disk: disk, segmentByteCount: 1024)
+            var random = SeededRandom(seed: seed)
+            let (log, _) = try fixture.open()
+            fixture.mustAppend([.entries(1, entries(1...1))], to: log)
+            fixture.work.runUntilIdle()
+            // The largest one begins a segment.
+            let second = entries(2...2, byteCount: [20, 500, 900][Int(seed % 3)])
+            disk.exhaust(true)
+            guard case .failure(.noSpace) = fixture.append([.entries(1, second)], to: log) else {
+                return XCTFail("seed \(seed): the batch was not refused")
+            }
+            disk.exhaust(false)
+            func fail(within operationCount: Int, _ body: () -> Void) {
+                disk.inject(.from(disk.operationCount + Int.random(in: 1...operationCount, using: &random)))
+                body()
+                fixture.work.abandon()
+                disk.removeFaults()
+                if Bool.random(using: &random) { disk.crash() } else { disk.killProcess() }
+            }
+            fail(within: 12) { _ = fixture.append([.entries(1, second)], to: log) }
+            // A start erases, too.
+            fail(within: 24) { _ = try? fixture.open() }
+            let found = Result { try fixture.open().1[1]?.entries }
+            guard [entries(1...1), entries(1...1) + second].contains(try? found.get()) else {
+                return XCTFail("seed \(seed): \(found)")
+            }
+        }
+    }
+
     /// How many batches were refused; nil after a failure.
     private func run(seed: UInt64) -> Int? {
         let disk = FaultDisk(seed: seed)

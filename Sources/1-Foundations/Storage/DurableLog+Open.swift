@@ -49,9 +49,7 @@ extension DurableLog {
         if let torn = recovery.torn {
             let file = try disk.open(torn.path, .readWrite)
             defer { file.close() }
-            var start = torn.range.lowerBound
-            try fillWithZeros(file, from: &start, to: torn.range.upperBound)
-            try file.synchronizeData()
+            try file.eraseBatch(in: torn.range)
         }
         if let range = recovery.lastWrite, let last = recovery.segments.last {
             let file = try disk.open(last.path, .readWrite)

@@ -87,10 +87,7 @@ public final class DurableLog {
         /// Zeros again, durably, before anything else is written there: otherwise a crash could leave a whole batch
         /// followed by the rest of another one.
         func eraseLeftover() throws(DiskError) {
-            guard leftoverEnd > position else { return }
-            var start = position
-            try fillWithZeros(file, from: &start, to: leftoverEnd)
-            try file.synchronizeData()
+            if leftoverEnd > position { try file.eraseBatch(in: position..<leftoverEnd) }
         }
     }
 

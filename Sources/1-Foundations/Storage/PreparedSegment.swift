@@ -26,9 +26,7 @@ struct PreparedSegment: Sendable {
             isLinked = true
         }
         if leftoverByteCount > 0 {
-            var start: UInt64 = 0
-            try fillWithZeros(file, from: &start, to: leftoverByteCount)
-            try file.synchronizeData()
+            try file.eraseBatch(in: 0..<leftoverByteCount)
             filledByteCount = max(filledByteCount, leftoverByteCount)
             leftoverByteCount = 0
         }

@@ -54,6 +54,16 @@ final class BadDayTests: XCTestCase {
         XCTAssertNil(simulate(options).violation)
     }
 
+    func testABacklogPassesSlowDisksWithAnyRoomForTasks() {
+        for variesCaches in [false, true] {
+            var options = SimulationOptions(seed: 653_259_957_153)
+            options.drawPlan()
+            options.variesCaches = variesCaches
+            XCTAssertEqual(options.plan?.has("slowDisks"), true)
+            XCTAssertNil(simulate(options).violation)
+        }
+    }
+
     func testASlowLeaderRenewsTheLeasesOfRunsThatAreNotInMemory() throws {
         let functions = (1...30).map { "\($0 * 10) function plain retried 20000" }
         try check(nodes: 3, functions + ["5000 slowDisks followers 5000 plain"])

@@ -10,6 +10,8 @@ struct Vitals {
     private static let electionSeconds: UInt64 = 90
     /// A function with one step needs 7 commits, and each may wait for several syncs of 5 s.
     private static let functionSeconds: UInt64 = 240
+    /// An update of the state store with syncs of 5 s.
+    private static let storeSeconds: UInt64 = 30
     private static let clockErrorMillisecondsMax: Int64 = 30_000
     private static let catchUpTime = Nanoseconds.seconds(60)
 
@@ -49,13 +51,20 @@ struct Vitals {
 
     func requireWork() {
         let id = "probe-\(exam.outside.nextTag())"
+        let seconds = Self.functionSeconds + backlogSeconds
         let hasEnded = app.call(id, stages: "empty 0")
-        cluster.pass(.seconds(Self.functionSeconds)) { exam.hasFailed || hasEnded() }
+        cluster.pass(.seconds(seconds)) { exam.hasFailed || hasEnded() }
         guard !exam.hasFailed, !hasEnded() else { return }
         auditor.report(
             .workContinues,
-            "\(id) with one empty step has not ended after \(Self.functionSeconds) s; groups without a leader: \(leaderless)"
-        )
+            "\(id) with one empty step has not ended after \(seconds) s; groups without a leader: \(leaderless)")
+    }
+
+    /// Seeds give some nodes room for only 1 to 8 tasks of a queue. Each read of further ones waits for an update of the store, and
+    /// each of a function's 3 tasks may stand behind one of every other function. With the default room this is 0.
+    private var backlogSeconds: UInt64 {
+        let room = cluster.active.map { cluster.limits(of: $0.slot).node.queuedTaskCountPerQueueMax }.min() ?? .max
+        return 3 * UInt64(app.openCount / max(1, room / 2)) * Self.storeSeconds
     }
 
     /// Precondition: a workflow group cannot commit. A node that does not answer misleads nobody.

@@ -36,6 +36,9 @@ final class App {
         channel = AppChannel(outside, rules, machine.environment)
     }
 
+    /// The functions whose end their caller has not seen.
+    var openCount: Int { invocations.count { !$0.isRead } }
+
     func begin(shardCount: Int, _ caller: Caller) async {
         await caller.register(FunctionCode.namespace, shardCount: shardCount)
         worker.begin()

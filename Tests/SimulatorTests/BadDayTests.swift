@@ -64,6 +64,13 @@ final class BadDayTests: XCTestCase {
         }
     }
 
+    func testAFullDiskThatHangsIsReportedAsDown() {
+        var options = SimulationOptions(seed: 653_259_957_514)
+        options.drawPlan()
+        XCTAssertEqual(options.plan?.has("hangDisks"), true)
+        XCTAssertNil(simulate(options).violation)
+    }
+
     func testASlowLeaderRenewsTheLeasesOfRunsThatAreNotInMemory() throws {
         let functions = (1...30).map { "\($0 * 10) function plain retried 20000" }
         try check(nodes: 3, functions + ["5000 slowDisks followers 5000 plain"])

@@ -13,7 +13,11 @@ package final class GroupStore {
 
     private let store: StateStore
     private let clock: any Clock
-    package private(set) var state = State.idle
+    package private(set) var state = State.idle {
+        didSet { writingSince = state == .writing || state == .adopting ? clock.now : nil }
+    }
+    /// When the attempt that is in flight began.
+    package private(set) var writingSince: Nanoseconds?
     private var retry: (any ScheduledTimer)?
     private var isClosed = false
     /// Batches of before the last image are over.

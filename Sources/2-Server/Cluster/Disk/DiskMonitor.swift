@@ -26,8 +26,8 @@ final class DiskMonitor {
     /// Of peers whose disks are not healthy, and the problems in their words.
     private(set) var peerConditions: [NodeID: DiskCondition] = [:]
     private var peerProblems: [NodeID: String] = [:]
-    /// Files beside the log that found no space, by what they are.
-    private var shortages: [String: DiskShortage] = [:]
+    /// Files beside the log that found no space, by what they are, and when their attempts in flight began.
+    private var shortages: [String: (kind: DiskShortage, writingSince: () -> Nanoseconds?)] = [:]
     let reserve: DiskReserve
     /// Whose state stores are being replaced.
     var damagedGroups: Set<GroupID> = []
@@ -58,7 +58,9 @@ final class DiskMonitor {
     private var isExhausted: Bool { writes.isWaitingForSpace || durableLog.isShortOfSpace || !shortages.isEmpty }
 
     /// Something beside the log, such as a state store, found no room, or has found some again (nil).
-    func recordSpace(for user: String, _ shortage: DiskShortage?) { shortages[user] = shortage }
+    func recordSpace(for user: String, _ shortage: DiskShortage?, writingSince: @escaping () -> Nanoseconds?) {
+        shortages[user] = shortage.map { ($0, writingSince) }
+    }
 
     func recordLatentDamage(_ damage: StorageError?, of group: GroupID) {
         guard latentDamage[group] != damage?.finding else { return }
@@ -83,7 +85,7 @@ final class DiskMonitor {
         case .damaged: return "\(name) has a damaged state store: the node is fetching a new one"
         case .full, .fullMajority:
             let isLog = writes.isWaitingForSpace || durableLog.isShortOfSpace
-            let shortage = isLog ? durableLog.shortage : shortages.min { $0.key < $1.key }?.value ?? .bytes
+            let shortage = isLog ? durableLog.shortage : shortages.min { $0.key < $1.key }?.value.kind ?? .bytes
             return "\(name) \(shortage.text): \(shortage.remedy)"
         }
     }
@@ -100,7 +102,7 @@ final class DiskMonitor {
 
     func ownCondition(_ now: Nanoseconds) -> DiskCondition {
         if !damagedGroups.isEmpty { return .damaged }
-        if isFull { return .full }
+        if isFull { return isHung(now) ? .slow : .full }
         if isWriteStalled(now) { return .slow }
         if let last = lastSlowWrite, now < last + .milliseconds(node.limits.node.slowDiskMemoryMilliseconds) {
             return .slow
@@ -110,6 +112,12 @@ final class DiskMonitor {
 
     private func isWriteStalled(_ now: Nanoseconds) -> Bool {
         writes.writingSince.map { isSlow(now - min(now, $0), now) } ?? false
+    }
+
+    /// Then nobody knows whether the disk is still full, and free space would not help.
+    private func isHung(_ now: Nanoseconds) -> Bool {
+        let since = ([writes.writingSince] + shortages.values.map { $0.writingSince() }).compactMap { $0 }.min() ?? now
+        return diskTime(of: now - min(now, since), now) >= .milliseconds(CommitPace.stalledCommitMilliseconds)
     }
 
     func recordWrite(took time: Nanoseconds) {
@@ -125,8 +133,12 @@ final class DiskMonitor {
             ownWrite: max(lastWrite, inFlight ?? 0), isWriting: inFlight != nil, hasSlowPeer: now < slowPeerUntil)
     }
 
-    /// The group has a leader, which is this node, and commits nothing. A full disk has its own report.
-    func stalls(_ group: RaftGroup) -> Bool { group.isLeader && group.pace.isStalled && fullDisk(of: group) == nil }
+    /// The group has a leader, which is this node, and commits nothing. A full disk has its own report, unless it hangs.
+    func stalls(_ group: RaftGroup) -> Bool {
+        guard group.isLeader else { return false }
+        // Commands are refused then, so no entry has to be waiting.
+        return fullDisk(of: group).map { $0 == node.id && isHung(node.clock.now) } ?? group.pace.isStalled
+    }
 
     private func isSlow(_ write: Nanoseconds, _ now: Nanoseconds) -> Bool {
         diskTime(of: write, now) >= .milliseconds(node.limits.node.slowWriteMilliseconds)

@@ -22,9 +22,9 @@ final class GroupStores {
         self.disk = disk
         // A full disk keeps commands out as long as a store waits for space.
         for (group, store) in stores {
-            store.onSpace = { [node, disk] error in
+            store.onSpace = { [node, disk, weak store] error in
                 let shortage = if case .noSpace(let error)? = error { error.shortage } else { nil as DiskShortage? }
-                disk.recordSpace(for: "the state of group \(group)", shortage)
+                disk.recordSpace(for: "the state of group \(group)", shortage) { [weak store] in store?.writingSince }
                 guard let error else { return }
                 node.log(
                     .warning, "cannot bring the state store up to date", ["group": "\(group)", "error": "\(error)"])

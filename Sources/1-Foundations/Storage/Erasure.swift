@@ -3,8 +3,8 @@ import RaftoralBase
 extension DiskFile {
     /// Makes zeros of what an incomplete or refused batch has left in `range`, durably. From offset 0 that includes the segment's header.
     ///
-    /// A failed write may end at any byte (POSIX, `write`: "fewer bytes than requested"). So the parts go from the last to the first,
-    /// and `LogRecovery` takes each state between for an incomplete write, and none for damage.
+    /// A write may transfer any part of its bytes before the next one fails (write(2), "Return value"). So the parts go from the last
+    /// to the first: `LogRecovery` takes each state between for the whole batch or an incomplete write, and none for damage.
     func eraseBatch(in range: Range<UInt64>) throws(DiskError) {
         let headerStart = range.lowerBound == 0 ? UInt64(LogFormat.segmentHeaderByteCount) : range.lowerBound
         let bodyStart = headerStart + UInt64(LogFormat.batchHeaderByteCount)

@@ -32,9 +32,9 @@ let imports: KeyValuePairs = [
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck Glibc",
     "4-Services/Features":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows",
-    "4-Services/Legacy": "Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows",
+    "4-Services/Migrations": "Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows",
     "4-Services/Node":
-        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Model Runtime Engine Router Cluster Archive Workflows Features Legacy",
+        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Model Runtime Engine Router Cluster Archive Workflows Features Migrations",
     "5-Libraries/Raftoral":
         "Raft Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Cluster Archive Model Runtime Engine Node Web Audit Reactor ObjectStores CoreMetrics Logging FoundationEssentials Glibc Synchronization",
     "5-Libraries/Testing": "Storage Reactor Cluster Raftoral",
@@ -63,7 +63,7 @@ let tests: KeyValuePairs = [
     "Router": "Reactor OperatorMessages",
     "Cluster": "", "Archive": "Reactor", "Engine": "EngineTrace",
     "Runtime": "Engine",
-    "Workflows": "Reactor Features", "Features": "StorageTesting EngineTrace", "Legacy": "Features StorageTesting",
+    "Workflows": "Reactor Features", "Features": "StorageTesting EngineTrace", "Migrations": "Features StorageTesting",
     "Raftoral": "", "Arguments": "",
     "Testing": "subscription",
     "Simulator": "raftoral-sim transfers",
@@ -277,7 +277,7 @@ if Context.environment["RAFTORAL_SIMULATE"] != nil {
 
 // `make fuzz` only: libFuzzer brings its own `main`, so that nothing else can be built with it.
 if Context.environment["RAFTORAL_FUZZ"] != nil {
-    let fuzzer = program("raftoral-fuzz", "Tests/Fuzz", "Legacy Features StorageTesting Web Simulator ObjectStores")
+    let fuzzer = program("raftoral-fuzz", "Tests/Fuzz", "Migrations Features StorageTesting Web Simulator ObjectStores")
     fuzzer.swiftSettings = strict + [.unsafeFlags(["-parse-as-library"])]
     package.targets.append(fuzzer)
     let wholeModule = ["-whole-module-optimization", "-disable-batch-mode", "-num-threads", "2"]

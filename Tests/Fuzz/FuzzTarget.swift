@@ -2,7 +2,7 @@ import Glibc
 import RaftoralBase
 import RaftoralRaft
 import RaftoralEngine
-import RaftoralLegacy
+import RaftoralMigrations
 
 @testable import RaftoralCluster
 @testable import RaftoralProtobuf

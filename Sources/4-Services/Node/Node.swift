@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralFeatures
-import RaftoralLegacy
+import RaftoralMigrations
 import RaftoralMessages
 import RaftoralRouter
 import RaftoralRuntime

@@ -4,7 +4,7 @@ import RaftoralModel
 import XCTest
 
 @testable import RaftoralEngine
-@testable import RaftoralLegacy
+@testable import RaftoralMigrations
 @testable import RaftoralWorkflows
 
 /// A run is the same in the former format, in the engine, and after its conversion.

@@ -6,7 +6,7 @@ import XCTest
 
 @testable import RaftoralCluster
 @testable import RaftoralEngine
-@testable import RaftoralLegacy
+@testable import RaftoralMigrations
 @testable import RaftoralWorkflows
 
 /// Stores with the tables of release 0.2.0. The Python tests open those that the released programs have written.

@@ -10,7 +10,7 @@ import XCTest
 
 @testable import RaftoralCluster
 @testable import RaftoralEngine
-@testable import RaftoralLegacy
+@testable import RaftoralMigrations
 @testable import RaftoralWorkflows
 
 /// Applies commands one after the other to a machine that has a state store.

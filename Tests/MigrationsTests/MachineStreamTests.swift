@@ -4,7 +4,7 @@ import RaftoralModel
 import XCTest
 
 @testable import RaftoralEngine
-@testable import RaftoralLegacy
+@testable import RaftoralMigrations
 @testable import RaftoralWorkflows
 
 final class MachineStreamTests: XCTestCase {

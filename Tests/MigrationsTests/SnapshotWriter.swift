@@ -2,7 +2,7 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralModel
 
-@testable import RaftoralLegacy
+@testable import RaftoralMigrations
 @testable import RaftoralWorkflows
 
 extension EngineMachine {

@@ -2,7 +2,7 @@ import RaftoralBase
 import RaftoralMessages
 import XCTest
 
-@_spi(Injected) @testable import RaftoralCluster
+@testable import RaftoralCluster
 
 final class FoundingRuleTests: XCTestCase {
     private func empty(_ name: String, _ change: (inout MeetResponse) -> Void = { _ in }) -> MeetResponse {
@@ -62,7 +62,7 @@ final class FoundingRuleTests: XCTestCase {
     }
 
     /// Four nodes collect one answer at a time, so answers are as stale as they can be. Returns the clusters with a majority.
-    private func clusterCount(seed: UInt64, bugs: NodeInjectedBugs) -> Int {
+    private func clusterCount(seed: UInt64, bugs: InjectedBugs) -> Int {
         var random = SeededRandom(seed: seed)
         var answers = ["a", "b", "c", "d"].map { empty($0) }
         var rules = answers.map { FoundingRule(own: $0.node, founderCount: 3, bugs: bugs) }
@@ -90,8 +90,8 @@ final class FoundingRuleTests: XCTestCase {
 
     func test_staleAnswersNeverMakeTwoClusters() {
         XCTAssertEqual((1...1_000).map { clusterCount(seed: $0, bugs: []) }.max(), 1)
-        for bug in [NodeInjectedBugs.foundsWithoutPromises, .followsAnyFounder] {
-            XCTAssertTrue((1...1_000).contains { clusterCount(seed: $0, bugs: bug) == 2 }, "\(bug)")
+        for bug in [InjectedBugs.Kind.foundsWithoutPromises, .followsAnyFounder] {
+            XCTAssertTrue((1...1_000).contains { clusterCount(seed: $0, bugs: [bug]) == 2 }, "\(bug)")
         }
     }
 }

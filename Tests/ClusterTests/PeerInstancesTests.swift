@@ -2,7 +2,7 @@ import RaftoralBase
 import RaftoralMessages
 import XCTest
 
-@_spi(Injected) @testable import RaftoralCluster
+@testable import RaftoralCluster
 
 /// Which instances of a node a member admits.
 final class PeerInstancesTests: XCTestCase {
@@ -13,7 +13,7 @@ final class PeerInstancesTests: XCTestCase {
     }
 
     /// Knows incarnation 7 with token 70, which has acknowledged committed entries up to 150.
-    private func member(bugs: NodeInjectedBugs = []) -> PeerInstances {
+    private func member(bugs: InjectedBugs = []) -> PeerInstances {
         var instances = PeerInstances()
         instances.injectedBugs = bugs
         XCTAssertTrue(instances.begin(instance(7, 70)))
@@ -24,7 +24,7 @@ final class PeerInstancesTests: XCTestCase {
     private enum Expected { case admitted, probe, originalRuns, outdated }
 
     private func check(
-        _ new: NodeInstance, _ contact: PeerInstances.Contact, _ expected: Expected, bugs: NodeInjectedBugs = [],
+        _ new: NodeInstance, _ contact: PeerInstances.Contact, _ expected: Expected, bugs: InjectedBugs = [],
         line: UInt = #line
     ) {
         var instances = member(bugs: bugs)
@@ -60,10 +60,10 @@ final class PeerInstancesTests: XCTestCase {
     }
 
     func test_theJudgementsCanBeSwitchedOffOneByOne() {
-        check(instance(8, 80, end: 149), .none, .admitted, bugs: .admitsShortLogs)
-        check(instance(7, 71, end: 150), .none, .outdated, bugs: .admitsShortLogs)
-        check(instance(7, 71, end: 150), .proven, .admitted, bugs: .admitsAnyInstance)
-        check(instance(8, 80, end: 149), .none, .outdated, bugs: .admitsAnyInstance)
+        check(instance(8, 80, end: 149), .none, .admitted, bugs: [.admitsShortLogs])
+        check(instance(7, 71, end: 150), .none, .outdated, bugs: [.admitsShortLogs])
+        check(instance(7, 71, end: 150), .proven, .admitted, bugs: [.admitsAnyInstance])
+        check(instance(8, 80, end: 149), .none, .outdated, bugs: [.admitsAnyInstance])
     }
 
     func test_aRefusalSaysWhatIsWrong() {

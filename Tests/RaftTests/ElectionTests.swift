@@ -1,7 +1,7 @@
 import RaftoralBase
 import XCTest
 
-@_spi(Injected) @testable import RaftoralRaft
+@testable import RaftoralRaft
 
 /// Named by the section of the Raft paper, or of the dissertation, that they hold the core to.
 final class ElectionTests: XCTestCase {
@@ -81,7 +81,7 @@ final class ElectionTests: XCTestCase {
     }
 
     func test_raft_5_2_voteSurvivesRestart() throws {
-        for (bugs, expected) in [(InjectedBugs(), true), (.forgetsVoteOnRestart, false)] {
+        for (bugs, expected) in [([] as InjectedBugs, true), ([.forgetsVoteOnRestart], false)] {
             let cluster = try SmallCluster(3) { $0.injectedBugs = bugs }
             try cluster[1].step(Message(kind: .vote, to: 1, from: 2, term: 2, logTerm: 1, index: 2))
             try cluster.work(1)

@@ -1,7 +1,7 @@
 import RaftoralBase
 import XCTest
 
-@_spi(Injected) @testable import RaftoralRaft
+@testable import RaftoralRaft
 
 /// The checks of `RandomCluster` are worth something only if they find mistakes: each injected one is found. That of
 /// committing entries of older terms by count takes a course of events too rare for chance: see `LogReplicationTests`,
@@ -9,14 +9,14 @@ import XCTest
 final class InjectedBugTests: XCTestCase {
     /// The first seed whose run finds the bug.
     private func hunt(
-        _ bug: InjectedBugs, seeds: Range<UInt64> = 0..<400, steps: Int = 6000, voters: Int = 3, spare: Int = 0,
+        _ bug: InjectedBugs.Kind, seeds: Range<UInt64> = 0..<400, steps: Int = 6000, voters: Int = 3, spare: Int = 0,
         faults: RandomCluster.Faults = RandomCluster.Faults()
     ) -> UInt64? {
         seeds.first { seed in
             do {
                 let cluster = try RandomCluster(seed: seed, voters: voters, spare: spare, faults: faults) {
                     $0.asyncStorageWrites = true
-                    $0.injectedBugs = bug
+                    $0.injectedBugs = [bug]
                 }
                 for _ in 0..<steps { try cluster.step() }
                 try cluster.checkLogsMatch()

@@ -1,7 +1,7 @@
 import RaftoralBase
 import XCTest
 
-@_spi(Injected) @testable import RaftoralRaft
+@testable import RaftoralRaft
 
 /// Leadership transfer and reads.
 final class LeadershipTests: XCTestCase {
@@ -79,7 +79,7 @@ final class LeadershipTests: XCTestCase {
     }
 
     func test_dissertation_6_4_deposedLeaderDoesNotAnswer() throws {
-        for (bugs, answers) in [(InjectedBugs(), 0), (.readsWithoutQuorum, 1)] {
+        for (bugs, answers) in [([] as InjectedBugs, 0), ([.readsWithoutQuorum], 1)] {
             let cluster = try SmallCluster(3) { $0.injectedBugs = bugs }
             try cluster.elect(1)
             try cluster[2].campaign()

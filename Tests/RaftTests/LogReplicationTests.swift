@@ -1,7 +1,7 @@
 import RaftoralBase
 import XCTest
 
-@_spi(Injected) @testable import RaftoralRaft
+@testable import RaftoralRaft
 
 final class LogReplicationTests: XCTestCase {
     func testElectsAndReplicates() throws {
@@ -100,7 +100,7 @@ final class LogReplicationTests: XCTestCase {
         let right = try figure8([])
         XCTAssertEqual(right.afterCopying, 2)
         XCTAssertEqual(right.logOfLast, [3, 5])
-        let wrong = try figure8(.commitsOlderTermByCount)
+        let wrong = try figure8([.commitsOlderTermByCount])
         XCTAssertEqual(wrong.afterCopying, 3)
     }
 

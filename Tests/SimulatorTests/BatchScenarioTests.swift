@@ -1,6 +1,6 @@
 import XCTest
 
-@_spi(Injected) @testable import RaftoralSimulator
+@testable import RaftoralSimulator
 
 final class BatchScenarioTests: XCTestCase {
     func testAJobActsOnceOnEachWorkflowThroughCrashes() {

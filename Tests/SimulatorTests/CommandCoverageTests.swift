@@ -1,7 +1,7 @@
 import Foundation
 import XCTest
 
-@_spi(Injected) @testable import RaftoralSimulator
+@testable import RaftoralSimulator
 
 /// The simulator guards only what it does. A new command therefore needs a workload that gets it accepted, or a reason here.
 final class CommandCoverageTests: XCTestCase {

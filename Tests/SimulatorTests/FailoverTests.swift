@@ -1,7 +1,7 @@
 import Foundation
 import XCTest
 
-@_spi(Injected) @testable import RaftoralSimulator
+@testable import RaftoralSimulator
 
 final class FailoverTests: XCTestCase {
     /// `InjectedBugTests` plays the same stories with their bugs.

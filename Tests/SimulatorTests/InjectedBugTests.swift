@@ -1,7 +1,7 @@
 import Foundation
 import XCTest
 
-@_spi(Injected) @testable import RaftoralSimulator
+@testable import RaftoralSimulator
 
 /// The simulator is worth something only if it finds mistakes: each injected one is caught within a bounded number of
 /// seeds. Prints a table of mistake, seed and rule. In a process of its own, because some mistakes are caught by the

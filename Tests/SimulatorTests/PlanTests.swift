@@ -1,9 +1,9 @@
 import RaftoralAuditor
 import RaftoralBase
-@_spi(Injected) import RaftoralCluster
+import RaftoralCluster
 import XCTest
 
-@_spi(Injected) @testable import RaftoralSimulator
+@testable import RaftoralSimulator
 
 final class PlanTests: XCTestCase {
     private func run(_ text: String, seed: UInt64) throws -> SimulationOutcome {
@@ -38,7 +38,7 @@ final class PlanTests: XCTestCase {
             var options = SimulationOptions(seed: seed)
             options.drawPlan(features: [.repetitions], groups: false)
             options.plan?.nodeCount = 1
-            options.nodeBugs = .forgetsSignals
+            options.bugs = [.forgetsSignals]
             let outcome = simulate(options)
             if outcome.violation != nil { failure = (outcome, options) }
         }
@@ -91,7 +91,7 @@ final class PlanTests: XCTestCase {
         XCTAssertNil(try run(plan, seed: 1).violation)
         var options = SimulationOptions(seed: 1)
         options.plan = try Plan("nodes 1 shards 1 archive false\n1 0 startSwift a refuse outage")
-        options.nodeBugs = .failsPausingSteps
+        options.bugs = [.failsPausingSteps]
         XCTAssertEqual(simulate(options).violation?.invariant, Rule.outagesPause.description)
     }
 

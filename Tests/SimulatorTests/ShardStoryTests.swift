@@ -1,6 +1,6 @@
 import XCTest
 
-@_spi(Injected) @testable import RaftoralSimulator
+@testable import RaftoralSimulator
 
 final class ShardStoryTests: XCTestCase {
     /// `InjectedBugTests` plays the same stories with their bugs.

@@ -1,10 +1,10 @@
 import Foundation
-@_spi(Injected) import RaftoralCluster
+import RaftoralCluster
 import RaftoralNode
 import RaftoralBase
 import XCTest
 
-@_spi(Injected) @testable import RaftoralSimulator
+@testable import RaftoralSimulator
 
 final class SimulationTests: XCTestCase {
     private func run(_ seed: UInt64, _ change: (inout SimulationOptions) -> Void = { _ in }) -> SimulationOutcome {
@@ -175,7 +175,7 @@ final class SimulationTests: XCTestCase {
     func testMinimise() throws {
         var options = SimulationOptions(seed: 1)
         options.faultSeconds = 10
-        options.nodeBugs = .readsClockInApply
+        options.bugs = [.readsClockInApply]
         let outcome = simulate(options)
         let rule = try XCTUnwrap(outcome.violation?.invariant)
         let smallest = minimise(outcome, options, attemptCountMax: 20)

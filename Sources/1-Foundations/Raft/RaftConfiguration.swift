@@ -46,7 +46,7 @@ public struct RaftConfiguration: Sendable {
     public var stepDownOnRemoval = false
     /// Omits appends that only carry a commit index which a later message will carry, and acknowledgements of such appends.
     package var omitsCommitMessages = false
-    @_spi(Injected) public var injectedBugs: InjectedBugs = []
+    package var injectedBugs: InjectedBugs = []
     /// Draws the election timeouts.
     public var random: SeededRandom
 

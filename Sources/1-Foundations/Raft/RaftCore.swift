@@ -102,11 +102,7 @@ package struct RaftCore: ~Copyable {
         RaftStatus.PeerProgress(members.progress.ids[member], members.progress[member])
     }
 
-    #if WITHOUT_INJECTED_BUGS
-    func hasBug(_: InjectedBugs) -> Bool { false }
-    #else
-    func hasBug(_ bug: InjectedBugs) -> Bool { configuration.injectedBugs.contains(bug) }
-    #endif
+    func hasBug(_ bug: InjectedBugs.Kind) -> Bool { configuration.injectedBugs.contains(bug) }
 
     var freshInflights: Inflights {
         Inflights(

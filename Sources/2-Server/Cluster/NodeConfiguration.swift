@@ -1,7 +1,7 @@
 import RaftoralAccess
 import RaftoralBase
 import RaftoralClusterClient
-@_spi(Injected) import RaftoralRaft
+import RaftoralRaft
 import RaftoralTelemetry
 
 /// How a node starts.
@@ -89,8 +89,7 @@ public struct NodeConfiguration: Sendable {
     /// For tests: what the node says it knows, in the place of `Version.protocolLevel`.
     @_spi(Simulation) public var protocolLevel = Version.protocolLevel
     @_spi(Simulation) public var observer: (any NodeObserver)?
-    @_spi(Injected) public var injectedBugs: NodeInjectedBugs = []
-    @_spi(Injected) public var injectedCoreBugs: InjectedBugs = []
+    package var injectedBugs: InjectedBugs = []
 
     public init(
         address: HostPort, dataDirectory: String, bootstrap: Bool = false, peers: [HostPort] = [],

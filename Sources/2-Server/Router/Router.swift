@@ -41,14 +41,7 @@ package final class Router {
     package var rangeOfNumber: (UInt32) -> HashRange? = { _ in nil }
     /// The cluster has, or had, a node outside group 1. So all nodes understand `CallRouting`. Set it after `serveGroups`.
     package var isAmongGroups = false
-    #if WITHOUT_INJECTED_BUGS
-    package var bugs: RoutingBugs {
-        get { RoutingBugs() }
-        set {}
-    }
-    #else
-    package var bugs = RoutingBugs()
-    #endif
+    package var injectedBugs: InjectedBugs = []
     /// Runs the body once this node has everything that was acknowledged before, or fails the call.
     package var catchUp: (any ServiceCall, @escaping () -> Void) -> Void = { $1() }
     /// The same for the members and groups of the cluster.

@@ -7,13 +7,13 @@ struct Change {
     /// What rarely differs between entries. They share one object, because a large `Change` is costly to make and to pass.
     final class Conditions {
         let limits: WorkflowLimits
-        let injectedBugs: EngineInjectedBugs
+        let injectedBugs: InjectedBugs
         let zones: TimeZones
         let endpoints: NexusEndpoints?
         let rewind: Rewind?
 
         init(
-            limits: WorkflowLimits = WorkflowLimits(), injectedBugs: EngineInjectedBugs = EngineInjectedBugs(),
+            limits: WorkflowLimits = WorkflowLimits(), injectedBugs: InjectedBugs = [],
             zones: TimeZones = [:], endpoints: NexusEndpoints? = nil, rewind: Rewind? = nil
         ) {
             self.rewind = rewind
@@ -49,11 +49,7 @@ struct Change {
     var changedLines: [String] = []
 
     var limits: WorkflowLimits { conditions.limits }
-    #if WITHOUT_INJECTED_BUGS
-    var injectedBugs: EngineInjectedBugs { EngineInjectedBugs() }
-    #else
-    var injectedBugs: EngineInjectedBugs { conditions.injectedBugs }
-    #endif
+    var injectedBugs: InjectedBugs { conditions.injectedBugs }
     var zones: TimeZones { conditions.zones }
     var endpoints: NexusEndpoints? { conditions.endpoints }
     var former: FormerRun? { if case .found(let former)? = lookup { former } else { nil } }

@@ -66,14 +66,7 @@ public final class ExecutionMachine {
     /// Cached for `makeChange`.
     var conditions: Change.Conditions?
 
-    #if WITHOUT_INJECTED_BUGS
-    @_spi(Injected) @inlinable public var injectedBugs: EngineInjectedBugs {
-        get { EngineInjectedBugs() }
-        set {}
-    }
-    #else
-    @_spi(Injected) public var injectedBugs = EngineInjectedBugs() { didSet { conditions = nil } }
-    #endif
+    package var injectedBugs: InjectedBugs = [] { didSet { conditions = nil } }
 
     package struct Deadline: Comparable, Sendable {
         package let milliseconds: Int64

@@ -1,6 +1,6 @@
 import RaftoralBase
-@_spi(Injected) import RaftoralCluster
-@_spi(Injected) import RaftoralEngine
+import RaftoralCluster
+import RaftoralEngine
 import RaftoralModel
 import RaftoralRouter
 import RaftoralRuntime
@@ -14,7 +14,7 @@ package final class EngineMachine: StateMachine {
     private var features: [any Feature] = []
     private let featureTypes: [any Feature.Type]
     private let limits: WorkflowLimits
-    private let injectedBugs: NodeInjectedBugs
+    private let injectedBugs: InjectedBugs
     private let fatalEntries: FatalEntries
     private var tables = EngineTables()
     private var batches: RunBatches
@@ -89,7 +89,7 @@ package final class EngineMachine: StateMachine {
     }
 
     init(
-        group: GroupID, features: [any Feature.Type], limits: WorkflowLimits, injectedBugs: NodeInjectedBugs = [],
+        group: GroupID, features: [any Feature.Type], limits: WorkflowLimits, injectedBugs: InjectedBugs = [],
         skipping skipped: Set<SkippedEntry> = []
     ) {
         fatalEntries = FatalEntries(of: group, skipping: skipped)
@@ -394,44 +394,7 @@ package final class EngineMachine: StateMachine {
     private func didReplaceEngine() {
         features = engine.components.compactMap { $0 as? any Feature }
         tables = EngineTables(storing: engine)
-        engine.injectedBugs.appendsDuringTasks = injectedBugs.contains(.appendsDuringTasks)
-        engine.injectedBugs.closesOverUnseenEvents = injectedBugs.contains(.closesOverUnseenEvents)
-        engine.injectedBugs.checksQuotaFirst = injectedBugs.contains(.checksQuotaFirst)
-        engine.injectedBugs.keepsDeletedBytes = injectedBugs.contains(.keepsDeletedBytes)
-        engine.injectedBugs.dropsWithoutCommit = injectedBugs.contains(.dropsWithoutCommit)
-        engine.injectedBugs.ignoresPlanIDs = injectedBugs.contains(.ignoresPlanIDs)
-        engine.injectedBugs.actsWhileFrozen = injectedBugs.contains(.actsWhileFrozen)
-        engine.injectedBugs.forgetsAnswers = injectedBugs.contains(.forgetsAnswers)
-        engine.injectedBugs.dropsAnswersInSplit = injectedBugs.contains(.dropsAnswersInSplit)
-        engine.injectedBugs.deliversRemoteLocally = injectedBugs.contains(.deliversRemoteLocally)
-        engine.injectedBugs.watermarkSkipsShards = injectedBugs.contains(.watermarkSkipsShards)
-        engine.injectedBugs.childEndOvertakesStart = injectedBugs.contains(.childEndOvertakesStart)
-        engine.injectedBugs.missesLateChildren = injectedBugs.contains(.missesLateChildren)
-        engine.injectedBugs.keepsWholeRange = injectedBugs.contains(.keepsWholeRange)
-        engine.injectedBugs.findsStrays = injectedBugs.contains(.findsStrays)
-        engine.injectedBugs.keepsNotices = injectedBugs.contains(.keepsNotices)
-        engine.injectedBugs.limitsEachShard = injectedBugs.contains(.limitsEachShard)
-        engine.injectedBugs.drainsAtHome = injectedBugs.contains(.drainsAtHome)
-        engine.injectedBugs.endsAdoptedChildren = injectedBugs.contains(.endsAdoptedChildren)
-        engine.injectedBugs.failsPausingSteps = injectedBugs.contains(.failsPausingSteps)
-        engine.injectedBugs.answersAnyPause = injectedBugs.contains(.answersAnyPause)
-        engine.injectedBugs.storesStatesAtOnce = injectedBugs.contains(.storesStatesAtOnce)
-        engine.injectedBugs.ignoresStateVersions = injectedBugs.contains(.ignoresStateVersions)
-        engine.injectedBugs.sharesKeys = injectedBugs.contains(.sharesKeys)
-        engine.injectedBugs.dropsSagaCalls = injectedBugs.contains(.dropsSagaCalls)
-        engine.injectedBugs.forgetsInterruptedUpdates = injectedBugs.contains(.forgetsInterruptedUpdates)
-        engine.injectedBugs.forgetsContinuedActions = injectedBugs.contains(.forgetsContinuedActions)
-        engine.injectedBugs.forgetsPins = injectedBugs.contains(.forgetsPins)
-        engine.injectedBugs.forgetsSignals = injectedBugs.contains(.forgetsSignals)
-        engine.injectedBugs.forgetsSkippedTimes = injectedBugs.contains(.forgetsSkippedTimes)
-        engine.injectedBugs.forgetsCallbacks = injectedBugs.contains(.forgetsCallbacks)
-        engine.injectedBugs.forgetsRequests = injectedBugs.contains(.forgetsRequests)
-        engine.injectedBugs.forgetsActivityStarts = injectedBugs.contains(.forgetsActivityStarts)
-        engine.injectedBugs.ignoresEpochs = injectedBugs.contains(.ignoresEpochs)
-        engine.injectedBugs.ignoresPauses = injectedBugs.contains(.ignoresPauses)
-        engine.injectedBugs.neverProtectsTasks = injectedBugs.contains(.neverProtectsTasks)
-        engine.injectedBugs.keepsBreakingUpdates = injectedBugs.contains(.keepsBreakingUpdates)
-        engine.injectedBugs.forgetsSignalsOfEarlierRuns = injectedBugs.contains(.forgetsSignalsOfEarlierRuns)
+        engine.injectedBugs = injectedBugs
     }
 }
 

@@ -1,18 +1,17 @@
 import RaftoralAuditor
 import RaftoralBase
-@_spi(Injected) import RaftoralCluster
+import RaftoralCluster
 import RaftoralNode
-@_spi(Injected) import RaftoralRaft
+import RaftoralRaft
 
 /// A known mistake, and the kind of weather in which it shows. The hunter is hunted with these: each has to be caught
 /// within a bounded number of seeds.
-@_spi(Injected)
-public struct InjectedBug: Sendable {
-    public var name: String
+package struct InjectedBug: Sendable {
+    package var name: String
     /// Where the hunt begins by default: a little before a seed that is known to catch it, to be quick.
-    public var firstSeed: UInt64
-    public var seedCount: UInt64
-    public var faultSeconds: UInt64
+    package var firstSeed: UInt64
+    package var seedCount: UInt64
+    package var faultSeconds: UInt64
     /// The rule that has to catch the bug; nil if any rule may.
     package var rule: String?
     /// A known fault may break the same rule, so the seed has to keep that rule without the bug.
@@ -20,7 +19,7 @@ public struct InjectedBug: Sendable {
     private var weights: [Fault.Kind: Int]
     private var inject: @Sendable (inout SimulationOptions) -> Void
 
-    public func options(seed: UInt64) -> SimulationOptions {
+    package func options(seed: UInt64) -> SimulationOptions {
         var options = SimulationOptions(seed: seed)
         options.faultSeconds = faultSeconds
         var random = SeededRandom(seed: seed ^ 0xB06)
@@ -43,9 +42,6 @@ public struct InjectedBug: Sendable {
     package func add(to options: inout SimulationOptions) {
         let own = self.options(seed: options.seed)
         options.bugs.formUnion(own.bugs)
-        options.nodeBugs.formUnion(own.nodeBugs)
-        options.coreBugs.formUnion(own.coreBugs)
-        options.archiveBugs.formUnion(own.archiveBugs)
         options.storeDistortion = own.storeDistortion ?? options.storeDistortion
         guard let distort = own.distortion else { return }
         options.distortion = { [earlier = options.distortion] in distort(earlier?($0) ?? $0) }
@@ -60,28 +56,28 @@ public struct InjectedBug: Sendable {
     }
 
     /// Shows where nothing else goes wrong.
-    private static func workerBug(_ name: String, _ bug: NodeInjectedBugs) -> InjectedBug {
+    private static func workerBug(_ name: String, _ mistake: InjectedBugs.Kind) -> InjectedBug {
         self.bug(name, seconds: 15, [:]) {
-            $0.nodeBugs = bug
+            $0.bugs = [mistake]
             $0.clientCount = 0
             $0.profile?.workers = WorkerProfile()
         }
     }
 
     /// Shows in one kind of scenario, in a calm cluster.
-    private static func scenarioBug(_ name: String, _ bug: NodeInjectedBugs, _ kind: ScenarioKind) -> InjectedBug {
+    private static func scenarioBug(_ name: String, _ mistake: InjectedBugs.Kind, _ kind: ScenarioKind) -> InjectedBug {
         self.bug(name, seeds: 10, seconds: 6, [:]) {
-            $0.nodeBugs = bug
+            $0.bugs = [mistake]
             $0.playCalmly(kind)
         }
     }
 
-    private static func raceBug(_ name: String, _ bugs: NodeInjectedBugs, _ kind: Race.Kind, _ rule: Rule)
+    private static func raceBug(_ name: String, _ mistake: InjectedBugs.Kind, _ kind: Race.Kind, _ rule: Rule)
         -> InjectedBug
     {
         let steps = (1...4).map { "\($0) \(100 * $0) race \(kind)" }
         var bug = bug(name, seeds: 30, [:]) {
-            ($0.profile, $0.nodeBugs) = (.calm, bugs)
+            ($0.profile, $0.bugs) = (.calm, [mistake])
             $0.plan = try? Plan("nodes 3 shards 1 archive false\n" + steps.joined(separator: "\n"))
         }
         (bug.rule, bug.needsControl) = (rule.description, true)
@@ -114,71 +110,71 @@ public struct InjectedBug: Sendable {
         .addNode: 4, .removeNode: 4, .kill: 2, .isolate: 2, .transferLeader: 2, .powerLoss: 1,
     ]
 
-    public static let all: [InjectedBug] = [
+    package static let all: [InjectedBug] = [
         ofNodes, ofCommands, ofOperations, ofFailovers, ofFounding, ofGroups, ofGroupFailovers, ofShards, ofPlans,
         ofObjects,
     ].flatMap { $0 }
 
     private static let ofNodes: [InjectedBug] = [
         // The core.
-        bug("core commits entries of older terms by count", elections) { $0.coreBugs = .commitsOlderTermByCount },
+        bug("core commits entries of older terms by count", elections) { $0.bugs = [.commitsOlderTermByCount] },
         bug("core keeps progress on leadership", from: 3, seeds: 100, [.depose: 8, .isolate: 1, .partial: 1]) {
-            $0.coreBugs = .keepsProgressOnLeadership
+            $0.bugs = [.keepsProgressOnLeadership]
             $0.nodeCount = 5
         },
         bug("core forgets its vote on restart", from: 45, seeds: 200, elections) {
-            $0.coreBugs = .forgetsVoteOnRestart
+            $0.bugs = [.forgetsVoteOnRestart]
         },
-        bug("core answers reads without a quorum", from: 8, partitions) { $0.coreBugs = .readsWithoutQuorum },
-        bug("core votes for stale logs", partitions) { $0.coreBugs = .votesForStaleLogs },
-        bug("core takes appends of deposed leaders", from: 11, partitions) { $0.coreBugs = .ignoresTermOnAppend },
-        bug("core acknowledges before the write", crashes) { $0.coreBugs = .acknowledgesBeforeDurable },
+        bug("core answers reads without a quorum", from: 8, partitions) { $0.bugs = [.readsWithoutQuorum] },
+        bug("core votes for stale logs", partitions) { $0.bugs = [.votesForStaleLogs] },
+        bug("core takes appends of deposed leaders", from: 11, partitions) { $0.bugs = [.ignoresTermOnAppend] },
+        bug("core acknowledges before the write", crashes) { $0.bugs = [.acknowledgesBeforeDurable] },
         bug("core restores snapshots without their configuration", changes) {
-            $0.coreBugs = .snapshotSkipsConfiguration
+            $0.bugs = [.snapshotSkipsConfiguration]
         },
         // The node and the machines on it.
-        bug("node answers reads without a barrier", partitions) { $0.nodeBugs = .readsWithoutBarrier },
-        bug("node forgets its hard state", from: 24, crashes) { $0.nodeBugs = .forgetsHardState },
-        bug("node ids are used again", changes) { $0.nodeBugs = .reusesNodeIDs },
-        bug("apply reads the clock", [.kill: 1]) { $0.nodeBugs = .readsClockInApply },
-        bug("node responds before the write", crashes) { $0.nodeBugs = .respondsBeforeWritten },
+        bug("node answers reads without a barrier", partitions) { $0.bugs = [.readsWithoutBarrier] },
+        bug("node forgets its hard state", from: 24, crashes) { $0.bugs = [.forgetsHardState] },
+        bug("node ids are used again", changes) { $0.bugs = [.reusesNodeIDs] },
+        bug("apply reads the clock", [.kill: 1]) { $0.bugs = [.readsClockInApply] },
+        bug("node responds before the write", crashes) { $0.bugs = [.respondsBeforeWritten] },
         bug("node takes snapshots without restoring them", [.isolate: 5, .kill: 1]) {
-            $0.nodeBugs = .skipsRestoringSnapshots
+            $0.bugs = [.skipsRestoringSnapshots]
         },
         bug("earlier owners of a run may record", from: 4, [.pause: 5, .isolate: 3, .kill: 1]) {
-            $0.nodeBugs = .ignoresEpochs
+            $0.bugs = [.ignoresEpochs]
         },
-        bug("repeated proposals are applied twice", partitions) { $0.nodeBugs = .appliesRepetitions },
+        bug("repeated proposals are applied twice", partitions) { $0.bugs = [.appliesRepetitions] },
         bug("request ids are forgotten too early", from: 24, [.kill: 5, .slowLink: 4, .pause: 3]) {
-            $0.nodeBugs = .forgetsRequests
+            $0.bugs = [.forgetsRequests]
         },
-        bug("a group's time is the time of day", [.clockJump: 8, .kill: 1]) { $0.nodeBugs = .followsWallClock },
-        bug("members admit any instance of a node", [.copyDisk: 2, .kill: 1]) { $0.nodeBugs = .admitsAnyInstance },
-        bug("members admit logs that end too early", [.olderDisk: 2, .kill: 1]) { $0.nodeBugs = .admitsShortLogs },
+        bug("a group's time is the time of day", [.clockJump: 8, .kill: 1]) { $0.bugs = [.followsWallClock] },
+        bug("members admit any instance of a node", [.copyDisk: 2, .kill: 1]) { $0.bugs = [.admitsAnyInstance] },
+        bug("members admit logs that end too early", [.olderDisk: 2, .kill: 1]) { $0.bugs = [.admitsShortLogs] },
         // The workflows of SDK workers.
         workerBug("events are appended during a workflow task", .appendsDuringTasks),
         workerBug("a worker ends a run without its last events", .closesOverUnseenEvents),
         workerBug("signals that are sent again count again", .forgetsSignals),
         bug("tasks stay with dead polls", seconds: 15, [:]) {
-            $0.nodeBugs = .keepsTasksOfDeadPolls
+            $0.bugs = [.keepsTasksOfDeadPolls]
             $0.beCalmWithDyingPolls()
         },
         raceBug("signals keep a run from ending", .neverProtectsTasks, .signals, .runsEndUnderSignals),
         raceBug("a run forgets the signals of the run before it", .forgetsSignalsOfEarlierRuns, .signals, .actsOnce),
         raceBug("an update breaks one task after the other", .keepsBreakingUpdates, .updates, .updatesFailAlone),
-        exerciseBug("a repeated start begins another activity", .standalone) { $0.nodeBugs = .forgetsActivityStarts },
+        exerciseBug("a repeated start begins another activity", .standalone) { $0.bugs = [.forgetsActivityStarts] },
         scenarioBug("attempts of an operation differ in their request ids", .changesRequestIDs, .nexus),
         scenarioBug("callbacks are lost at continue-as-new", .forgetsCallbacks, .nexus),
         raceBug("queries wait until a run is idle", .queriesWaitForIdleness, .queries, .nothingIsLate),
-        exerciseBug("a failed export counts as done", .coldStorage) { $0.nodeBugs = .ignoresFailedExports },
+        exerciseBug("a failed export counts as done", .coldStorage) { $0.bugs = [.ignoresFailedExports] },
         raceBug("polls of ended tasks are forgotten", .forgetsPolls, .polls, .pollsAreAnswered),
         raceBug("sticky timeouts are ignored", .ignoresStickyTimeouts, .stickyQueue, .nothingIsLate),
-        exerciseBug("pinned runs follow the current version", .routing) { $0.nodeBugs = .forgetsPins },
-        exerciseBug("a quota refuses a repeated start", .quotas) { $0.nodeBugs = .checksQuotaFirst },
-        exerciseBug("deleted runs count for a quota", .quotas) { $0.nodeBugs = .keepsDeletedBytes },
-        exerciseBug("dead tasks stay in their queues", .pace) { $0.nodeBugs = .keepsDeadTasks },
+        exerciseBug("pinned runs follow the current version", .routing) { $0.bugs = [.forgetsPins] },
+        exerciseBug("a quota refuses a repeated start", .quotas) { $0.bugs = [.checksQuotaFirst] },
+        exerciseBug("deleted runs count for a quota", .quotas) { $0.bugs = [.keepsDeletedBytes] },
+        exerciseBug("dead tasks stay in their queues", .pace) { $0.bugs = [.keepsDeadTasks] },
         // The disk.
-        bug("the disk lies about what is durable", [.powerLoss: 2, .allLosePower: 3]) { $0.bugs = .lyingDisk },
+        bug("the disk lies about what is durable", [.powerLoss: 2, .allLosePower: 3]) { $0.bugs = [.lyingDisk] },
     ]
 }
 

@@ -1,7 +1,7 @@
 import RaftoralBase
-@_spi(Injected) @_spi(Simulation) import RaftoralCluster
+@_spi(Simulation) import RaftoralCluster
 @_spi(Simulation) import RaftoralNode
-@_spi(Injected) import RaftoralRaft
+import RaftoralRaft
 import RaftoralRuntime
 
 extension RegisterOperation {
@@ -88,7 +88,7 @@ final class Simulation {
         if options.usesArchive, other == nil {
             var stream = world.random("archive profile")
             let archiving = options.archiveProfile ?? ArchiveProfile(drawnFrom: &stream)
-            archive = SimulatedArchive(archiving, bugs: options.archiveBugs, world, checker)
+            archive = SimulatedArchive(archiving, bugs: options.bugs, world, checker)
         } else {
             archive = other?.archive
         }
@@ -415,8 +415,7 @@ final class Simulation {
         configuration.allowedURLs = SimulatedHTTPClient.allowedURLs
         // What an older copy says to be durable is less than the node has promised.
         configuration.observer = isStartingCopy(member) && !isRepairing ? nil : checker
-        configuration.injectedBugs = options.nodeBugs
-        configuration.injectedCoreBugs = options.coreBugs
+        configuration.injectedBugs = options.bugs
         archive?.configure(&configuration)
         return configuration
     }

@@ -1,8 +1,8 @@
 import RaftoralArchive
 import RaftoralBase
-@_spi(Injected) import RaftoralCluster
+import RaftoralCluster
 import RaftoralNode
-@_spi(Injected) import RaftoralRaft
+import RaftoralRaft
 import RaftoralEngineMessages
 import RaftoralRuntime
 
@@ -42,9 +42,7 @@ public struct SimulationOptions: Sendable {
     private(set) var onlyScenarios: [ScenarioKind]?
     /// Nil: as the seed draws it.
     public var profile: FaultProfile?
-    @_spi(Injected) public var bugs: SimulatedBugs = []
-    @_spi(Injected) public var nodeBugs: NodeInjectedBugs = []
-    @_spi(Injected) public var coreBugs: InjectedBugs = []
+    package var bugs: InjectedBugs = []
     /// An injected bug: every node applies the returned command instead of the one in its log.
     package var distortion: (@Sendable (ExecutionCommand) -> ExecutionCommand)?
     /// An injected bug: a restore, an extract or a recovery ends with this SQL in its new store.
@@ -57,7 +55,6 @@ public struct SimulationOptions: Sendable {
     package var usesArchive = false
     /// Replaces that profile.
     var archiveProfile: ArchiveProfile?
-    package var archiveBugs: ArchiveBugs = []
     /// The run is this failover, and nothing else.
     package var onlyFailover: FailoverStory?
     /// The run is this story of equal nodes, and nothing else.
@@ -118,21 +115,6 @@ public struct SimulationOptions: Sendable {
         clientCount = 0
         onlyScenarios = scenarios
     }
-}
-
-/// Mistakes of the machines below the nodes.
-@_spi(Injected)
-public struct SimulatedBugs: OptionSet, Sendable, Hashable {
-    public let rawValue: UInt8
-
-    public init(rawValue: UInt8) { self.rawValue = rawValue }
-
-    /// The disk says that data is durable when it is not.
-    public static let lyingDisk = SimulatedBugs(rawValue: 1 << 0)
-    /// A node does not know that its state comes from a backup.
-    public static let forgetsRestores = SimulatedBugs(rawValue: 1 << 1)
-    /// Each call of an object has a hash of its own.
-    static let scattersCalls = SimulatedBugs(rawValue: 1 << 2)
 }
 
 /// How rough the world is. Every class of faults gets another weight from each seed, some none at all, so that each meets

@@ -1,7 +1,7 @@
 import Foundation
 import RaftoralArguments
 import RaftoralBase
-@_spi(Injected) import RaftoralSimulator
+import RaftoralSimulator
 
 @main
 struct SimulatorCommand: ProgramCommand {
@@ -337,7 +337,7 @@ struct SimulatorCommand: ProgramCommand {
         var options = bug.options(seed: seed)
         options.plan = givenPlan ?? options.plan
         if control {
-            (options.bugs, options.nodeBugs, options.coreBugs, options.archiveBugs) = ([], [], [], [])
+            options.bugs = []
             (options.distortion, options.storeDistortion) = (nil, nil)
         }
         let outcome = simulate(options)

@@ -1,6 +1,6 @@
 import RaftoralBase
 
-@_spi(Injected) @testable import RaftoralRaft
+@testable import RaftoralRaft
 
 /// Raw nodes 1, 2, … over memory storage, for tests that say what happens step by step. All logs begin behind a
 /// snapshot at index 2, term 1.

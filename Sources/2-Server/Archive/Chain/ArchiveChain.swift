@@ -38,7 +38,7 @@ package final class ArchiveChain {
     package let keys: ArchiveKeys
     package let codec: ObjectCodec
     package let work: any Work
-    package let bugs: ArchiveBugs
+    package let bugs: InjectedBugs
     /// For the simulator: hears each link that `append` or `end` has confirmed.
     package var didAccept: (ObjectHeader) -> Void = { _ in }
     /// The last listing of `floor/` had a new pause request. A request left by a failed promotion counts only once.
@@ -50,7 +50,7 @@ package final class ArchiveChain {
 
     package init(
         _ store: any ObjectStore, clusterID: String, group: GroupID = .firstWorkflows, keys: ArchiveKeys,
-        work: any Work, bugs: ArchiveBugs = []
+        work: any Work, bugs: InjectedBugs = []
     ) {
         (self.store, self.clusterID, self.keys, self.work, self.bugs) = (store, clusterID, keys, work, bugs)
         (self.group, names) = (group, ObjectNames(clusterID: clusterID, group: group))

@@ -39,7 +39,7 @@ package final class Standby {
     private let machines: StateMachines
     private let environment: Environment
     private let limits: Limits
-    private let bugs: ArchiveBugs
+    private let bugs: InjectedBugs
     /// A promotion has asked since the last look for its cut.
     private var isHurried = false
     private var random: SeededRandom
@@ -74,7 +74,7 @@ package final class Standby {
     package init(
         directory path: String, address: HostPort, clusterID: String?, group: GroupID? = nil, store: any ObjectStore,
         keys: ArchiveKeys,
-        machines: StateMachines, environment: Environment, limits: Limits, bugs: ArchiveBugs = []
+        machines: StateMachines, environment: Environment, limits: Limits, bugs: InjectedBugs = []
     ) throws(StandbyError) {
         var random = SeededRandom(seed: environment.randomSeed)
         directory = try StandbyDirectory(

@@ -36,7 +36,7 @@ package final class Archiver: GroupService {
     /// - Parameter isProbed: `StoreProbe` has accepted the store. Otherwise it runs before the first upload.
     @discardableResult
     package static func start(
-        in cluster: Cluster, store: any ObjectStore, keys: ArchiveKeys, isProbed: Bool = true, bugs: ArchiveBugs = []
+        in cluster: Cluster, store: any ObjectStore, keys: ArchiveKeys, isProbed: Bool = true, bugs: InjectedBugs = []
     ) -> Archiver? {
         cluster.node.archive.keyIDs = keys.ids
         guard cluster.group.id != .spare else { return nil }

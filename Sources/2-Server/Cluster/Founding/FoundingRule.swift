@@ -50,7 +50,7 @@ struct FoundingRule {
     /// The node would be no voter of group 1.
     var isNonVoter = false
     var record = FoundingRecord(roster: Roster())
-    var bugs: NodeInjectedBugs = []
+    var bugs: InjectedBugs = []
 
     func step(after round: PeerRound) -> Step {
         let members = round.answers.filter { $0.member != nil }

@@ -19,10 +19,7 @@ final class KnownGroups: GroupDirectory {
 
     func serve(_ router: Router, _ readiness: Readiness) {
         self.readiness = readiness
-        let bugs = local.node.configuration.injectedBugs
-        router.bugs.readsMovedRuns = bugs.contains(.readsMovedRuns)
-        router.bugs.skipsTimeOfRequests = bugs.contains(.skipsTimeOfRequests)
-        router.bugs.skipsTimeOfAnswers = bugs.contains(.skipsTimeOfAnswers)
+        router.injectedBugs = local.node.configuration.injectedBugs
         router.serveGroups(by: self)
         update(router)
     }

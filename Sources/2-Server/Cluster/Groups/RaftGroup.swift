@@ -1,5 +1,5 @@
 import RaftoralBase
-@_spi(Injected) import RaftoralRaft
+import RaftoralRaft
 import RaftoralStorage
 
 /// One Raft group on this node: the core, its log in memory, its machine, and who waits for them.
@@ -33,7 +33,7 @@ final class RaftGroup {
             observer?.durable(node: node, group: id, index: log.lastIndex, term: term)
         }
     }
-    var injectedBugs: NodeInjectedBugs = []
+    let injectedBugs: InjectedBugs
     var injectedClock: (any Clock)?
 
     private(set) var configuration: ConfState
@@ -109,9 +109,10 @@ final class RaftGroup {
 
     init(
         id: GroupID, node: NodeID, incarnation: Incarnation, recovered: GroupRecovery, machine: any StateMachine,
-        limits: Limits, random: SeededRandom, injectedCoreBugs: InjectedBugs = []
+        limits: Limits, random: SeededRandom, injectedBugs: InjectedBugs = []
     ) throws(NodeError) {
         self.id = id
+        self.injectedBugs = injectedBugs
         self.node = node
         self.incarnation = incarnation
         self.limits = limits
@@ -133,7 +134,7 @@ final class RaftGroup {
             queuedVote = recovered.hardState
             var configuration = RaftConfiguration(
                 id: node, applied: appliedIndex, limits: limits.raft, random: random)
-            configuration.injectedBugs = injectedCoreBugs
+            configuration.injectedBugs = injectedBugs
             core = try RawNode(configuration, storage: log)
         } catch {
             throw .cannotRestore(group: id, reason: "\(error)")

@@ -39,7 +39,7 @@ final class MembershipMachine: StateMachine {
     private var namespaces: NamespaceMap?
     /// Addresses of members as they were asked for, read from their texts: every message to a peer asks.
     private var addresses = FlatMap<NodeID, HostPort>()
-    var injectedBugs: NodeInjectedBugs = []
+    var injectedBugs: InjectedBugs = []
 
     init(_ state: MembershipState = MembershipState()) {
         self.state = state

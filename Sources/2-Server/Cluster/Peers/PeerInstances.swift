@@ -62,7 +62,7 @@ struct PeerInstances {
     private(set) var version: UInt64 = 1
     /// The version of the last change that concerns the nodes of other workflow groups.
     private(set) var sharedVersion: UInt64 = 1
-    var injectedBugs: NodeInjectedBugs = []
+    var injectedBugs: InjectedBugs = []
 
     // MARK: - New instances
 

@@ -40,7 +40,7 @@ final class SplitKeeper {
 
     private var group: RaftGroup { local.raft }
     private var state: MembershipState { peers.membership.state }
-    private var bugs: NodeInjectedBugs { group.injectedBugs }
+    private var bugs: InjectedBugs { group.injectedBugs }
 
     /// This node leads, a majority has stored an entry of its term, and its machine has all earlier ones.
     private var isInCharge: Bool {

@@ -156,9 +156,8 @@ extension NodeStarter {
         let group = try RaftGroup(
             id: id, node: identity.nodeID, incarnation: identity.incarnation, recovered: recovery, machine: machine,
             limits: configuration.limits, random: SeededRandom(seed: random.next()),
-            injectedCoreBugs: configuration.injectedCoreBugs)
+            injectedBugs: configuration.injectedBugs)
         group.observer = configuration.observer
-        group.injectedBugs = configuration.injectedBugs
         if configuration.injectedBugs.contains(.readsClockInApply) { group.injectedClock = environment.clock }
         return group
     }

@@ -43,10 +43,3 @@ package enum GroupTarget {
     package static func namespace(_ name: String) -> GroupTarget { .shard(name, hash: 0) }
     package static func namespaceNumber(_ number: UInt32) -> GroupTarget { .shardOfNumber(number, hash: 0) }
 }
-
-/// Mistakes that the simulator must catch. `NodeInjectedBugs` describes them.
-package struct RoutingBugs {
-    package var readsMovedRuns = false
-    package var skipsTimeOfRequests = false
-    package var skipsTimeOfAnswers = false
-}

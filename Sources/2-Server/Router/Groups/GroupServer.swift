@@ -56,7 +56,8 @@ final class GroupServer {
         if call.isFromPeer, !call.request.method.acceptsUnfitReplica, let obstacle = directory.obstacle {
             return call.turnAway(.otherNode, obstacle)
         }
-        guard call.isFromPeer, call.routing.logMilliseconds > 0, router.group.isLeader, !router.bugs.skipsTimeOfRequests
+        guard call.isFromPeer, call.routing.logMilliseconds > 0, router.group.isLeader,
+            !router.injectedBugs.contains(.skipsTimeOfRequests)
         else { return admit(call, byteCount: byteCount, hasCaughtUp: false, router) }
         directory.reach(call.routing.logMilliseconds) { [self] result in
             switch result {
@@ -119,7 +120,7 @@ final class GroupServer {
         // A wait that has found its run answers with what names that run in the next group.
         let isRead = method.isRead && !answer.forbidsRepetition || call.routing.shardNeed == .steadyRange
         let needsRange = isRead || call.routing.shardNeed == .wholeRange && call.request.changesAllShards
-        if needsRange || answer.hasCode(.notFound), !router.bugs.readsMovedRuns,
+        if needsRange || answer.hasCode(.notFound), !router.injectedBugs.contains(.readsMovedRuns),
             let detour = detour(after: call, router)
         {
             answer.replace(with: .moved)

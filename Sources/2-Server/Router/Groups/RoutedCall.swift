@@ -147,7 +147,9 @@ final class RoutedCall {
         }
         groups.replicas.didHear(replica, isFit: answer.isFit, leader: answer.leaderNodeID)
         if call.isCancelled { return abandon(answer, at: replica) }
-        guard answer.logMilliseconds > 0, !router.bugs.skipsTimeOfAnswers else { return take(answer, keptSince: start) }
+        guard answer.logMilliseconds > 0, !router.injectedBugs.contains(.skipsTimeOfAnswers) else {
+            return take(answer, keptSince: start)
+        }
         directory.reach(answer.logMilliseconds) { [self] result in
             switch result {
             case .success: take(answer, keptSince: start)

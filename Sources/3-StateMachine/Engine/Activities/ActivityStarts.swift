@@ -8,7 +8,7 @@ extension ExecutionMachine {
     fileprivate func reusesRun(
         _ last: Execution, for request: Temporal.StartActivityExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> Bool {
-        let requestID = change.injectedBugs.forgetsActivityStarts && !last.isRunning ? "" : request.requestID
+        let requestID = change.injectedBugs.contains(.forgetsActivityStarts) && !last.isRunning ? "" : request.requestID
         if !requestID.isEmpty, last.request.requestID.isExactly(requestID) || last.hasAttached(requestID) {
             return true
         }

@@ -93,7 +93,7 @@ extension ActivityPart {
     func pausesWhenExhausted(_ activity: PendingActivity, _ change: borrowing Change) -> Bool {
         let deadline = activity.closeDeadlineMilliseconds
         guard change.rules.pausesSteps, run.kind == .workflow, deadline == 0 || change.now < deadline,
-            !change.injectedBugs.failsPausingSteps
+            !change.injectedBugs.contains(.failsPausingSteps)
         else { return false }
         // A failure would start compensations for work that may have been done.
         if activity.isInDoubt { return true }
@@ -170,7 +170,7 @@ extension ExecutionCommand.AnswerStep: EngineCommand {
         guard [.retry, .complete, .fail].contains(answer) else {
             throw .invalid("the answer is none of retry, complete and fail")
         }
-        let answersAny = change.injectedBugs.answersAnyPause
+        let answersAny = change.injectedBugs.contains(.answersAnyPause)
         let index = run.activities.open.index(of: activityID, change.rules)
         let step = index.map { run.activities[$0] } ?? run.swift.pausedSteps.first { $0.id.isExactly(activityID) }
         guard let step, step.isExhausted, step.pause?.pauseID == pauseID || answersAny else {

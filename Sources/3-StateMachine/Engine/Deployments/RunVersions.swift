@@ -200,7 +200,7 @@ package struct VersionPart: RunPart {
         versioning.unversionedDeployment = named
         let (worker, before, wasMoving) = (ofLastTask, route, versioning.isMoving)
         versioning.didComplete(
-            on: worker, as: change.injectedBugs.forgetsPins ? .autoUpgrade : request.versioningBehavior)
+            on: worker, as: change.injectedBugs.contains(.forgetsPins) ? .autoUpgrade : request.versioningBehavior)
         run.state.versioning = versioning
         (event.versioningBehavior, event.workerDeploymentName) = (
             versioning.behavior, worker.isUnversioned ? named : worker.deployment

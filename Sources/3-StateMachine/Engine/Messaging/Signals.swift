@@ -42,7 +42,7 @@ package struct SignalPart: RunPart {
         if run.call.refuses(signal: request.signalName) {
             throw .invalid("only the cluster sends the signal '\(request.signalName)' to a call: choose another name")
         }
-        let isRemembered = !request.requestID.isEmpty && !change.injectedBugs.forgetsSignals
+        let isRemembered = !request.requestID.isEmpty && !change.injectedBugs.contains(.forgetsSignals)
         if isRemembered {
             if knows(request.requestID, change.rules) { return .done }
             try requireRoomForSignalID(change)
@@ -100,7 +100,8 @@ package struct SignalPart: RunPart {
         let oldest = change.now &- Int64(change.limits.rememberedRequestMilliseconds)
         let times = run.state.signalMilliseconds
         let recent =
-            change.injectedBugs.forgetsSignalsOfEarlierRuns ? 0 : times.count - times.partitioningIndex { $0 >= oldest }
+            change.injectedBugs.contains(.forgetsSignalsOfEarlierRuns)
+            ? 0 : times.count - times.partitioningIndex { $0 >= oldest }
         return min(run.state.signalRequestIDs.count, max(recent, Self.endedSignalCountMin))
     }
 

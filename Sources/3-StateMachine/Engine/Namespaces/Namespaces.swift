@@ -389,7 +389,7 @@ extension ExecutionMachine {
     @inline(__always)
     private func keeps(_ run: Execution, in namespace: Namespace, at milliseconds: Int64) -> Bool {
         if !namespace.owns(run.namespace == nil ? namespace.hash(of: run.request.workflowID) : run.workflowHash),
-            !injectedBugs.findsStrays
+            !injectedBugs.contains(.findsStrays)
         {
             return false
         }

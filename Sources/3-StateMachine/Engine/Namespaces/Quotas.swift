@@ -77,7 +77,7 @@ extension Namespace {
 extension ExecutionMachine {
     /// Takes the size of the histories that a batch has deleted.
     package func didFree(_ byteCounts: [Namespace.Number: Int64]) {
-        guard !injectedBugs.keepsDeletedBytes else { return }
+        guard !injectedBugs.contains(.keepsDeletedBytes) else { return }
         for (number, byteCount) in byteCounts { namespaces[held: number]?.storedByteCount -= byteCount }
     }
 

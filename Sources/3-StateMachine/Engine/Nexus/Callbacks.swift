@@ -117,7 +117,7 @@ package struct CallbackPart: RunPart {
     }
 
     func pass(toSuccessor next: Successor, _ change: borrowing Change) {
-        guard !change.injectedBugs.forgetsCallbacks else { return }
+        guard !change.injectedBugs.contains(.forgetsCallbacks) else { return }
         next.state.callbacks = all.filter { $0.updateID.isEmpty && $0.state == .standby }
     }
 

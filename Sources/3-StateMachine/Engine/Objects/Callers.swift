@@ -176,7 +176,7 @@ package struct CallerPart: RunPart {
     func pass(toReset next: ResetRun, _ change: borrowing Change) throws(ExecutionRejection) {
         guard next.namespace.hasObjects, knowsCalls || next.newest?.calling.knowsCalls == true else { return }
         // A repair may retry a failed compensation, and then joins those after it. Its planner refuses all other cases.
-        if next.command.repair == nil, !change.injectedBugs.dropsSagaCalls,
+        if next.command.repair == nil, !change.injectedBugs.contains(.dropsSagaCalls),
             dropsSagaCall(from: next.pointID, newest: next.newest)
         {
             throw .precondition(

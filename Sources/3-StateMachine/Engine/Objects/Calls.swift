@@ -171,7 +171,7 @@ package struct CallPart: RunPart {
 
 extension ObjectCall {
     func hasReadState(of change: borrowing Change) -> Bool {
-        if change.injectedBugs.ignoresStateVersions { return true }
+        if change.injectedBugs.contains(.ignoresStateVersions) { return true }
         let version = change.objectState?.version ?? ""
         return readVersion == version
     }

@@ -34,7 +34,7 @@ package struct ObjectKeys {
     /// A new call takes a free key before its start is answered, so that it may be eager.
     func grantFreeKey(toNew run: Execution, _ change: inout Change) {
         guard run.call.waitsForKey, let objectID = run.call.objectID,
-            change.injectedBugs.sharesKeys || engine.scope.keyLines[objectID].isEmpty,
+            change.injectedBugs.contains(.sharesKeys) || engine.scope.keyLines[objectID].isEmpty,
             change.receivers.contains(.state(of: objectID, in: engine.scope.number))
         else { return }
         run.call.takeKey(with: state(of: objectID), &change)

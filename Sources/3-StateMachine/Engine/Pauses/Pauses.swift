@@ -36,7 +36,7 @@ package struct PausePart: RunPart {
         // A paused run would take a slot of its limit without using it.
         run.slot.endWait()
         run.workflowTask.withhold(&change)
-        if !change.injectedBugs.ignoresPauses { run.activities.hold() }
+        if !change.injectedBugs.contains(.ignoresPauses) { run.activities.hold() }
         // While a worker has the task, the event is buffered. So that task cannot end the run, or continue it as new.
         run.record(event, needsWorker: false, &change)
         run.swift.notifyOwner()

@@ -66,7 +66,7 @@ struct Resets {
             engine.update(newest, &change) { newest, change in
                 if newest === base {
                     newest.children.abandon(base.children.open)
-                } else if !change.injectedBugs.endsAdoptedChildren {
+                } else if !change.injectedBugs.contains(.endsAdoptedChildren) {
                     newest.children.abandon(children.adoptedLater(from: newest, by: next.state))
                 }
                 newest.reset.terminate(forResetOf: base, request.reason, &change)

@@ -111,7 +111,7 @@ public final class Execution {
         needsWorker: Bool = true, _ change: inout Change
     ) {
         var time = firstTime
-        if workflowTask.isStarted, !change.injectedBugs.appendsDuringTasks {
+        if workflowTask.isStarted, !change.injectedBugs.contains(.appendsDuringTasks) {
             for attributes in events { buffer(attributes, time: time.take(), links: links, change) }
             if state.bufferedEvents.count > Self.bufferedEventCountMax || bufferedByteCount > Self.bufferedByteCountMax
             {

@@ -23,7 +23,7 @@ package struct RunStarts {
         if let reason = Validation.zone(of: request.cronSchedule, among: engine.zones) { throw .invalid(reason) }
         // A bad override is refused before a running workflow is terminated for the start.
         if !request.versioningOverride.isEmpty { _ = try versioning(for: start) }
-        if change.injectedBugs.checksQuotaFirst { try engine.scope.requireQuota() }
+        if change.injectedBugs.contains(.checksQuotaFirst) { try engine.scope.requireQuota() }
         let last = engine.lookUp(workflowID: request.workflowID)
         if let result = try engine.objects.admit(start, after: last, &change) { return result }
         let isReplacement = last?.isRunning == true
@@ -33,7 +33,8 @@ package struct RunStarts {
                 reached("a start repeats an update that the last run knows")
                 return .started(last.id.index, runID: last.state.runID, isNew: false)
             }
-            if let updateID = start.update?.request?.meta?.updateID, !change.injectedBugs.forgetsInterruptedUpdates,
+            if let updateID = start.update?.request?.meta?.updateID,
+                !change.injectedBugs.contains(.forgetsInterruptedUpdates),
                 let repeated = last.updates.endedRun(thatTook: updateID, ofAnyAge: start.followsTimeGap, change)
             {
                 return repeated

@@ -33,11 +33,13 @@ extension ExecutionCommand.EndSplit: GroupCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         var record = SplitRecord(plan: plan)
-        if let open = engine.split, open.phase == .frozen, open.plan == plan || engine.injectedBugs.ignoresPlanIDs {
+        if let open = engine.split, open.phase == .frozen,
+            open.plan == plan || engine.injectedBugs.contains(.ignoresPlanIDs)
+        {
             record = open
             if open.plan == engine.group {
                 if isCommitted { engine.splits.takeOver(open, &change) }
-            } else if isCommitted || engine.injectedBugs.dropsWithoutCommit {
+            } else if isCommitted || engine.injectedBugs.contains(.dropsWithoutCommit) {
                 engine.splits.handOver(open, to: plan, &change)
             } else {
                 reached("an aborted split thaws its namespaces")
@@ -101,7 +103,7 @@ struct Splits {
 
     fileprivate func takes(plan: GroupID) -> Bool {
         engine.split?.phase != .frozen && !engine.awaitsCommit && plan > group
-            && (plan > engine.split?.plan ?? group || engine.injectedBugs.ignoresPlanIDs)
+            && (plan > engine.split?.plan ?? group || engine.injectedBugs.contains(.ignoresPlanIDs))
     }
 
     fileprivate func obstacle(toMoving record: NamespaceRecord) -> String? {
@@ -125,7 +127,7 @@ struct Splits {
         guard let split = engine.split else { return }
         if engine.awaitsCommit {
             namespaces.freeze(namespaces.all.map(\.number))
-        } else if split.phase == .frozen, !engine.injectedBugs.actsWhileFrozen {
+        } else if split.phase == .frozen, !engine.injectedBugs.contains(.actsWhileFrozen) {
             namespaces.freeze(split.namespaces)
         }
     }
@@ -143,7 +145,7 @@ struct Splits {
         giveUp(moved.compactMap { namespaces[held: $0]?.record }, to: plan, &change)
         guard !split.halved.isEmpty else { return engine.owners.dropFrozen() }
         thaw()
-        if !engine.injectedBugs.keepsWholeRange { halve(split, &change) }
+        if !engine.injectedBugs.contains(.keepsWholeRange) { halve(split, &change) }
     }
 
     private func halve(_ split: SplitRecord, _ change: inout Change) {

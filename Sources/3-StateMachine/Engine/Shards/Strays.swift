@@ -47,7 +47,7 @@ struct Strays {
     }
 
     func isInOtherShard(_ target: Target) -> Bool {
-        guard !engine.injectedBugs.findsStrays else { return false }
+        guard !engine.injectedBugs.contains(.findsStrays) else { return false }
         return switch target {
         case .workflow(let id, _), .standalone(_, let id, _): !id.isEmpty && !engine.scope.owns(id: id)
         case .task(_, let hash): hash != 0 && !engine.scope.owns(hash)
@@ -66,7 +66,9 @@ struct Strays {
             // The counts of an import are the sums over all shards.
             namespace.record.journal?.clearCounts()
         }
-        if engine.injectedBugs.dropsAnswersInSplit { engine.answers.removeAll { $0.namespace == namespace.number } }
+        if engine.injectedBugs.contains(.dropsAnswersInSplit) {
+            engine.answers.removeAll { $0.namespace == namespace.number }
+        }
         let functions = engine.cache.unorderedRuns.filter {
             $0.isSwiftWorkflow && $0.isRunning && $0.namespace === namespace && $0.isStray
         }

@@ -175,7 +175,7 @@ struct SwiftCommands {
         _ id: RunID, _ epoch: Epoch
     ) throws(CommandRejection) -> (run: Execution, function: WorkflowRun) {
         let (run, function) = try running(id)
-        guard function.epoch == epoch || engine.injectedBugs.ignoresEpochs else {
+        guard function.epoch == epoch || engine.injectedBugs.contains(.ignoresEpochs) else {
             reached("a former owner of a Swift run proposes a command")
             throw .staleEpoch(current: function.epoch)
         }

@@ -125,7 +125,7 @@ package struct UpdatePart: RunPart {
 
     /// The task has broken. An update that came with it alone fails; several are tried one by one. False: there was none.
     func abort(of task: PendingWorkflowTask, _ change: inout Change) -> Bool {
-        guard change.rules.abortsUpdates, !change.injectedBugs.keepsBreakingUpdates else { return false }
+        guard change.rules.abortsUpdates, !change.injectedBugs.contains(.keepsBreakingUpdates) else { return false }
         let updateIDs = delivered(with: task).filter { $0.admittedEventID == 0 }.map(\.updateID)
         for updateID in updateIDs {
             guard let index = updateIndex(of: updateID, change.rules) else { continue }

@@ -99,7 +99,7 @@ public final class Variables {
         guard !requestID.isEmpty, let key = engine.settings?.requestKey else { return try act() }
         let fingerprint = Fingerprint(requestID, kindCode: kind.rawValue, key: key)
         if let known = requests.sequence(of: fingerprint),
-            !engine.injectedBugs.forgetsRequests || known + 1 == requests.end
+            !engine.injectedBugs.contains(.forgetsRequests) || known + 1 == requests.end
         {
             return requests[known].answer.result
         }

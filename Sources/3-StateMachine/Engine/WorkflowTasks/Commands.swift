@@ -46,7 +46,7 @@ struct WorkerCommands {
                     header: marker.header, failure: marker.failure), change, userMetadata: metadata)
             run.sdk.didRecord(marker: marker.markerName, eventID)
             if marker.markerName == CallPart.stateName { outcome.objectState = marker.details["state"] ?? [] }
-            if change.injectedBugs.storesStatesAtOnce {
+            if change.injectedBugs.contains(.storesStatesAtOnce) {
                 _ = run.call.willComplete(writing: outcome.objectState, change)
             }
         case .upsertWorkflowSearchAttributesCommandAttributes(let asked):

@@ -70,7 +70,7 @@ extension WorkflowTaskPart {
     }
 
     private func spoilTask(count: Int32, _ change: borrowing Change) {
-        guard change.rules.protectsTasks, !change.injectedBugs.neverProtectsTasks else { return }
+        guard change.rules.protectsTasks, !change.injectedBugs.contains(.neverProtectsTasks) else { return }
         run.state.spoiltTaskCount = min(run.state.spoiltTaskCount + count, Self.spoiltTaskCountMax)
     }
 

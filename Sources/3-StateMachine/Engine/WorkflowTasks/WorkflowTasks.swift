@@ -272,7 +272,7 @@ package struct WorkflowTaskPart: RunPart {
         if let problem { return try refuse(task, problem, identity: request.identity, &change) }
         run.timers.restore(cancelledBy: request.commands, change)
         if request.commands.last?.isClosing == true, !run.state.bufferedEvents.isEmpty,
-            !change.injectedBugs.closesOverUnseenEvents
+            !change.injectedBugs.contains(.closesOverUnseenEvents)
         {
             return refuseEnd(task, identity: request.identity, &change)
         }

@@ -1,5 +1,5 @@
 import RaftoralBase
-@_spi(Injected) import RaftoralEngine
+import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralStorage
@@ -46,7 +46,7 @@ package final class Schedules: Feature {
     private weak var weakEngine: WeakTarget<ExecutionMachine>?
     private var engine: ExecutionMachine? { weakEngine?.object }
     var resumesContinuedActions: Bool {
-        rules.resumesContinuedActions && engine?.injectedBugs.forgetsContinuedActions != true
+        rules.resumesContinuedActions && engine?.injectedBugs.contains(.forgetsContinuedActions) != true
     }
 
     var rules: Rules { engine?.rules ?? .newest }
@@ -141,7 +141,7 @@ package final class Schedules: Feature {
         let isToggled = old?.progress.state.paused != schedule.progress.state.paused
         changes.schedules[schedule.number, default: []].formUnion(isToggled ? parts.union(.attributes) : parts)
         var schedule = schedule
-        if engine?.injectedBugs.forgetsSkippedTimes == true { schedule.progress.skippedCount = 0 }
+        if engine?.injectedBugs.contains(.forgetsSkippedTimes) == true { schedule.progress.skippedCount = 0 }
         index(old, as: schedule)
     }
 

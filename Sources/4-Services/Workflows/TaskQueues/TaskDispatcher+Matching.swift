@@ -1,5 +1,5 @@
 import RaftoralBase
-@_spi(Injected) import RaftoralCluster
+import RaftoralCluster
 import RaftoralEngine
 
 // Which task leaves next. The engine refuses what would exceed a limit, so the dispatcher only has to avoid proposing that.

@@ -1,5 +1,5 @@
 import RaftoralBase
-@_spi(Injected) import RaftoralCluster
+import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralRouter
@@ -75,7 +75,7 @@ package final class TaskDispatcher {
 
     package var isLeading: Bool { term > 0 }
     package var engine: ExecutionMachine { machine.engine }
-    var injectedBugs: NodeInjectedBugs { node.configuration.injectedBugs }
+    var injectedBugs: InjectedBugs { node.configuration.injectedBugs }
     package var now: Nanoseconds { node.clock.now }
 
     // MARK: - Leading

@@ -11,7 +11,7 @@ final class SimulatedArchive {
     var profile: ArchiveProfile
     let bucket: SimulatedBucket
     let keys: ArchiveKeys
-    let bugs: ArchiveBugs
+    let bugs: InjectedBugs
     /// The largest bound that any node has had; nil once a node has had none.
     private(set) var boundMillisecondsMax: UInt64? = 0
     /// The applied entry for whose upload `hasCaughtUp` waits.
@@ -24,7 +24,7 @@ final class SimulatedArchive {
     private var samples: [(clusterID: String, group: GroupID, state: ExpectedState)] = []
     private var extractCount = 0
 
-    init(_ profile: ArchiveProfile, bugs: ArchiveBugs, _ world: SimulatedWorld, _ checker: InvariantChecker) {
+    init(_ profile: ArchiveProfile, bugs: InjectedBugs, _ world: SimulatedWorld, _ checker: InvariantChecker) {
         (self.profile, self.bugs, self.world, self.checker) = (profile, bugs, world, checker)
         guard let secret = try? ArchiveKeys(lines: [String(repeating: "5a", count: 32)]) else {
             invariantBroken("64 hexadecimal digits are a key")

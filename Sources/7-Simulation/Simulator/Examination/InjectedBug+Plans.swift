@@ -1,5 +1,5 @@
 import RaftoralAuditor
-@_spi(Injected) import RaftoralCluster
+import RaftoralCluster
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -10,19 +10,19 @@ extension InjectedBug {
         planBug(
             "a second reset ends a child in another shard", Rule.endsHaveCauses, [.children, .resets], hasGroups: true
         ) {
-            $0.nodeBugs = .endsAdoptedChildren
+            $0.bugs = [.endsAdoptedChildren]
         },
         planBug(
             "a schedule overlaps the reset of a continued run", Rule.schedulesKeepPolicy,
             [.schedules, .continuations, .resets]
         ) {
-            $0.nodeBugs = .forgetsContinuedActions
+            $0.bugs = [.forgetsContinuedActions]
         },
         planBug("a step fails although it should pause", Rule.outagesPause, [.outages]) {
-            $0.nodeBugs = .failsPausingSteps
+            $0.bugs = [.failsPausingSteps]
         },
         planBug("an answer ends a later pause, too", Rule.attemptsRunOnce, [.outages]) {
-            $0.nodeBugs = .answersAnyPause
+            $0.bugs = [.answersAnyPause]
         },
         planBug("a pause of several activities acts only on the last", Rule.controlsActOnAll, [.controls]) {
             $0.distortion = {
@@ -35,7 +35,7 @@ extension InjectedBug {
             "an update with a start acts again after a split", Rule.updatesOutlastSplits,
             [.updates, .continuations, .splits]
         ) {
-            $0.nodeBugs = .forgetsInterruptedUpdates
+            $0.bugs = [.forgetsInterruptedUpdates]
         },
         planBug(
             "a late undo releases the runs of the next move", Rule.pausesHold, [.moves, .repetitions, .proposalFaults]
@@ -60,13 +60,13 @@ extension InjectedBug {
             "a failed admission leaves a slot unused", Rule.waitsEnd, [.limits, .proposalFaults, .terminations],
             from: 45
         ) {
-            $0.nodeBugs = .forgetsFailedAdmissions
+            $0.bugs = [.forgetsFailedAdmissions]
         },
         planBug("FinishStep ignores the last event", Rule.decisionsFollowHistory, [.activities], from: 4) {
-            $0.nodeBugs = .ignoresAssumedEvents
+            $0.bugs = [.ignoresAssumedEvents]
         },
         planBug("FinishStep delivers no task again", Rule.repetitionsGetTasks, [.activities], from: 2) {
-            $0.nodeBugs = .forgetsFinishedSteps
+            $0.bugs = [.forgetsFinishedSteps]
         },
         planBug("FinishStep drops all decisions", Rule.rightDecisionsAreTaken, [.activities], from: 2) {
             $0.distortion = {
@@ -98,10 +98,10 @@ extension InjectedBug {
             }
         },
         planBug("workers get the activities of a paused run", Rule.pausesHold, [.pauses, .activities]) {
-            $0.nodeBugs = .ignoresPauses
+            $0.bugs = [.ignoresPauses]
         },
         planBug("a worker keeps its cache after a restore", Rule.decisionsFollowHistory, [.backups]) {
-            $0.bugs = .forgetsRestores
+            $0.bugs = [.forgetsRestores]
         },
         planBug("a new memo is lost", Rule.commandsAreRecorded, [.attributes]) {
             $0.distortion = distortingCommands {
@@ -148,12 +148,12 @@ extension InjectedBug {
             }
         },
         planBug("a callback without a response counts as delivered", Rule.waitsEnd, [.webhooks]) {
-            $0.nodeBugs = .dropsUnansweredCallbacks
+            $0.bugs = [.dropsUnansweredCallbacks]
         },
         planBug("attempts of an operation differ in their request ids", Rule.operationsKeepIDs, [.nexus]) {
-            $0.nodeBugs = .changesRequestIDs
+            $0.bugs = [.changesRequestIDs]
         },
-        planBug("pinned runs follow the current version", Rule.pinsHold, [.deployments]) { $0.nodeBugs = .forgetsPins },
+        planBug("pinned runs follow the current version", Rule.pinsHold, [.deployments]) { $0.bugs = [.forgetsPins] },
     ]
 
     /// The reviews found these too, and no seed is known to catch them. `--injected-bugs --only` hunts them by their names.
@@ -162,10 +162,10 @@ extension InjectedBug {
             "an undelivered task stays behind when its namespace moves", Rule.waitsEnd,
             [.splits, .workerFaults, .activities]
         ) {
-            $0.nodeBugs = .keepsTasksOfMovedRuns
+            $0.bugs = [.keepsTasksOfMovedRuns]
         },
         planBug("a Swift run is parked over its cancellation", InvariantChecker.parkRule, [.swift]) {
-            $0.nodeBugs = .parksOverEvents
+            $0.bugs = [.parksOverEvents]
         },
     ]
 

@@ -1,6 +1,6 @@
 import RaftoralBase
-@_spi(Injected) import RaftoralCluster
-@_spi(Injected) import RaftoralRaft
+import RaftoralCluster
+import RaftoralRaft
 
 /// The machines, flags and workloads of a failover.
 struct FailoverSetup {
@@ -24,7 +24,7 @@ struct FailoverSetup {
     /// - Parameter base: gives the seed, the injected bugs, and what is traced or left out.
     init(_ story: FailoverStory, _ base: SimulationOptions) {
         options = SimulationOptions(seed: base.seed)
-        (options.nodeBugs, options.archiveBugs) = (base.nodeBugs, base.archiveBugs)
+        options.bugs = base.bugs
         (options.traceSink, options.leftOut, options.recordsCommands) = (
             base.traceSink, base.leftOut, base.recordsCommands
         )

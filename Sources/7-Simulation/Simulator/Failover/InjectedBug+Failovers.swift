@@ -1,41 +1,40 @@
-import RaftoralArchive
-@_spi(Injected) import RaftoralCluster
+import RaftoralBase
 
 // One bug for each rule of Tests/Models/fence.pml, under the name of its switch, and one for several groups.
 // Each has to be caught by the rule that it names.
 extension InjectedBug {
     static let ofFailovers: [InjectedBug] = [
-        failoverBug("NO_GAP_OBJECT: a leader skips names", .gap, ChainChecker.chainRule, archive: .skipsNames),
-        failoverBug("NO_IMAGE_FIRST: a gap precedes its image", .gap, ChainChecker.imageRule, archive: .writesGapFirst),
+        failoverBug("NO_GAP_OBJECT: a leader skips names", .gap, ChainChecker.chainRule, .skipsNames),
+        failoverBug("NO_IMAGE_FIRST: a gap precedes its image", .gap, ChainChecker.imageRule, .writesGapFirst),
         failoverBug(
-            "NO_IMAGE_IN_CHAIN: any image counts", .strayImage, Failover.promotionRule, archive: .trustsAnyImage),
-        failoverBug("NO_FLOOR: a pruned name counts", .lateWrite, ChainChecker.acceptanceRule, archive: .ignoresFloor),
+            "NO_IMAGE_IN_CHAIN: any image counts", .strayImage, Failover.promotionRule, .trustsAnyImage),
+        failoverBug("NO_FLOOR: a pruned name counts", .lateWrite, ChainChecker.acceptanceRule, .ignoresFloor),
         failoverBug(
             "NO_SEAL_MEMBERS: each standby makes a cluster", .rivals, Failover.successorRule,
-            archive: .sealsWithoutMembers),
-        failoverBug("NO_ACK_CHECK: answers need no lease", .frozen, FenceChecker.fenceRule, node: .answersWithoutLease),
-        failoverBug("NO_STEP_CHECK: steps need no lease", .cutOff, FenceChecker.fenceRule, node: .attemptsWithoutLease),
+            .sealsWithoutMembers),
+        failoverBug("NO_ACK_CHECK: answers need no lease", .frozen, FenceChecker.fenceRule, .answersWithoutLease),
+        failoverBug("NO_STEP_CHECK: steps need no lease", .cutOff, FenceChecker.fenceRule, .attemptsWithoutLease),
         failoverBug(
-            "NO_OWN_CLOCK: old news gives a lease", .frozen, FenceChecker.fenceRule, node: .leasesByArchivedIndex),
+            "NO_OWN_CLOCK: old news gives a lease", .frozen, FenceChecker.fenceRule, .leasesByArchivedIndex),
         failoverBug(
-            "NO_RENEW_ALWAYS: a renewal needs a lease", .outage, Failover.leaseRule, node: .renewsOnlyWithLease),
-        failoverBug("NO_RENEW_EARLY: renewals come late", .outage, Failover.leaseRule, node: .renewsLate),
+            "NO_RENEW_ALWAYS: a renewal needs a lease", .outage, Failover.leaseRule, .renewsOnlyWithLease),
+        failoverBug("NO_RENEW_EARLY: renewals come late", .outage, Failover.leaseRule, .renewsLate),
         failoverBug(
             "NO_ARCHIVED_BOUND: a standby does not wait", .cutOff, FenceChecker.fenceRule,
-            archive: .ignoresArchivedBound),
-        failoverBug("NO_STOP_ENTRY: a switch stops one node", .planned, FenceChecker.lossRule, node: .stopsOnlyOneNode),
+            .ignoresArchivedBound),
+        failoverBug("NO_STOP_ENTRY: a switch stops one node", .planned, FenceChecker.lossRule, .stopsOnlyOneNode),
     ]
 
     static let ofGroupFailovers: [InjectedBug] = [
         failoverBug(
             "groups: a chain begins before it is announced", .unseenSplit, FenceChecker.fenceRule,
-            archive: .beginsUnannounced)
+            .beginsUnannounced)
     ]
 
     private static func failoverBug(
-        _ name: String, _ story: FailoverStory, _ rule: String, node: NodeInjectedBugs = [], archive: ArchiveBugs = []
+        _ name: String, _ story: FailoverStory, _ rule: String, _ kind: InjectedBugs.Kind
     ) -> InjectedBug {
-        var bug = bug(name, seeds: 6, [:]) { ($0.onlyFailover, $0.nodeBugs, $0.archiveBugs) = (story, node, archive) }
+        var bug = bug(name, seeds: 6, [:]) { ($0.onlyFailover, $0.bugs) = (story, [kind]) }
         bug.rule = rule
         return bug
     }

@@ -1,5 +1,5 @@
 import RaftoralBase
-@_spi(Injected) @_spi(Simulation) import RaftoralCluster
+@_spi(Simulation) import RaftoralCluster
 @_spi(Simulation) import RaftoralNode
 import RaftoralRuntime
 import RaftoralStorageTesting

@@ -1,5 +1,5 @@
 import RaftoralBase
-@_spi(Injected) @_spi(Simulation) import RaftoralCluster
+@_spi(Simulation) import RaftoralCluster
 import RaftoralMessages
 @_spi(Simulation) import RaftoralNode
 import RaftoralRaft
@@ -70,7 +70,7 @@ final class EqualNodes {
         var configuration = NodeConfiguration(
             address: Self.address(host), dataDirectory: SimulatedMember.dataDirectory, peers: peers.map(Self.address),
             advertisedAddress: Self.address(name), limits: limits)
-        (configuration.bootstrapExpect, configuration.injectedBugs) = (count, options.nodeBugs)
+        (configuration.bootstrapExpect, configuration.injectedBugs) = (count, options.bugs)
         let machine = EqualMachine(configuration, in: self)
         all.append(machine)
         return machine

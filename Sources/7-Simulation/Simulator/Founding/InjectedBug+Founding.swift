@@ -1,4 +1,4 @@
-@_spi(Injected) import RaftoralCluster
+import RaftoralBase
 
 // One bug for each rule of decision 30.
 extension InjectedBug {
@@ -28,9 +28,9 @@ extension InjectedBug {
     ]
 
     private static func foundingBug(
-        _ name: String, _ bugs: NodeInjectedBugs, _ story: FoundingStory, _ rule: String = EqualNodes.oneClusterRule
+        _ name: String, _ mistake: InjectedBugs.Kind, _ story: FoundingStory, _ rule: String = EqualNodes.oneClusterRule
     ) -> InjectedBug {
-        var bug = bug("equal nodes: \(name)", seeds: 6, [:]) { ($0.onlyFounding, $0.nodeBugs) = (story, bugs) }
+        var bug = bug("equal nodes: \(name)", seeds: 6, [:]) { ($0.onlyFounding, $0.bugs) = (story, [mistake]) }
         bug.rule = rule
         return bug
     }

@@ -1,4 +1,4 @@
-@_spi(Injected) import RaftoralCluster
+import RaftoralBase
 
 // Bugs of splits and of calls between groups. Each has to be caught by the rule that it names.
 extension InjectedBug {
@@ -19,19 +19,21 @@ extension InjectedBug {
             NexusScenario.oneResult),
     ]
 
-    private static func splitBug(_ name: String, _ bugs: NodeInjectedBugs, _ story: GroupStory, _ rule: String)
+    private static func splitBug(_ name: String, _ mistake: InjectedBugs.Kind, _ story: GroupStory, _ rule: String)
         -> InjectedBug
     {
         var bug = bug("groups: \(name)", seeds: 60, [:]) {
             $0.play(story)
-            $0.nodeBugs = bugs
+            $0.bugs = [mistake]
         }
         bug.rule = rule
         return bug
     }
 
     /// Operations cross groups of one node each, whose clocks drift apart.
-    private static func nexusBug(_ name: String, _ bugs: NodeInjectedBugs, _ weights: [Fault.Kind: Int], _ rule: String)
+    private static func nexusBug(
+        _ name: String, _ mistake: InjectedBugs.Kind, _ weights: [Fault.Kind: Int], _ rule: String
+    )
         -> InjectedBug
     {
         var bug = bug("groups: \(name)", seeds: 30, seconds: 20, weights) {
@@ -39,8 +41,8 @@ extension InjectedBug {
             (groups.nodeCount, groups.groupCountMax, groups.addPerMille) = (1, 3, 1_000)
             (groups.pauseMilliseconds, groups.ledgerPauseMilliseconds) = (200, nil)
             $0.playCalmly(.nexus)
-            ($0.groupProfile, $0.weights, $0.nodeBugs, $0.nodeCount, $0.recoverySeconds) = (
-                groups, weights, bugs, 1, 90
+            ($0.groupProfile, $0.weights, $0.bugs, $0.nodeCount, $0.recoverySeconds) = (
+                groups, weights, [mistake], 1, 90
             )
             $0.profile?.driftPartsPerMillionMax = 30_000
         }

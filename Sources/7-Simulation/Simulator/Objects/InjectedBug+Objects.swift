@@ -1,13 +1,13 @@
 import RaftoralAuditor
-@_spi(Injected) import RaftoralCluster
+import RaftoralCluster
 
 extension InjectedBug {
     static let ofObjects: [InjectedBug] = [
         objectBug("a failed call stores its state", .failedCallsStoreNothing, from: 3) {
-            $0.nodeBugs = .storesStatesAtOnce
+            $0.bugs = [.storesStatesAtOnce]
         },
         objectBug("a reset call overwrites later states", .callsReadPredecessors) {
-            $0.nodeBugs = .ignoresStateVersions
+            $0.bugs = [.ignoresStateVersions]
             $0.plan = try? Plan(
                 """
                 nodes 1 shards 1 archive false
@@ -17,7 +17,7 @@ extension InjectedBug {
                 """)
         },
         objectBug("a reset forgets a compensation", .compensationsAreFinal) {
-            $0.nodeBugs = .dropsSagaCalls
+            $0.bugs = [.dropsSagaCalls]
             $0.plan = try? Plan(
                 """
                 nodes 1 shards 1 archive false
@@ -25,9 +25,9 @@ extension InjectedBug {
                 3 1000 resetCall k latestCaller toFirstTask
                 """)
         },
-        objectBug("two calls hold one key", .oneCallHoldsKey) { $0.nodeBugs = .sharesKeys },
+        objectBug("two calls hold one key", .oneCallHoldsKey) { $0.bugs = [.sharesKeys] },
         planBug("objects: a call is not in the shard of its key", GroupChecker.freezeRule, [.objects, .splits]) {
-            $0.bugs = .scattersCalls
+            $0.bugs = [.scattersCalls]
         },
     ]
 

@@ -1,10 +1,10 @@
-@_spi(Injected) import RaftoralCluster
+import RaftoralCluster
 
 // Bugs of backups, restores, recoveries, full disks and derived figures. Each has to be caught by the rule that it names.
 extension InjectedBug {
     static let ofOperations: [InjectedBug] = [
         operationBug("a node that is cut off makes a backup", Backups.rule, [.backUp: 3, .isolate: 1], .schedule) {
-            $0.nodeBugs = .readsWithoutBarrier
+            $0.bugs = [.readsWithoutBarrier]
         },
         operationBug("a restore loses the schedules", Disasters.restoreRule, [.backUp: 1], .schedule) {
             $0.storeDistortion = "DELETE FROM schedules"
@@ -13,7 +13,7 @@ extension InjectedBug {
             ($0.usesArchive, $0.storeDistortion) = (true, "DELETE FROM run_events")
         },
         operationBug("workers keep their caches after a restore", WorkerProcess.evictionRule, [.backUp: 1]) {
-            $0.bugs = .forgetsRestores
+            $0.bugs = [.forgetsRestores]
         },
         operationBug("a recovery loses the waiting tasks", "liveness", [.loseMajority: 1]) {
             $0.storeDistortion = "DELETE FROM run_tasks; UPDATE run_states SET due_ms = NULL"
@@ -25,10 +25,10 @@ extension InjectedBug {
             $0.storeDistortion = "DELETE FROM version_counts"
         },
         operationBug("full disks refuse deletions", FullDisks.rule, [.allDisksFull: 1]) {
-            $0.nodeBugs = .neverUsesReserve
+            $0.bugs = [.neverUsesReserve]
         },
         operationBug("a schedule does not count skipped times", InvariantChecker.figuresRule, [:], .overlap) {
-            $0.nodeBugs = .forgetsSkippedTimes
+            $0.bugs = [.forgetsSkippedTimes]
         },
     ]
 

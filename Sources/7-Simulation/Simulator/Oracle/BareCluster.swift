@@ -1,6 +1,6 @@
 import RaftoralAuditor
 import RaftoralBase
-@_spi(Injected) import RaftoralEngine
+import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralModel
 import RaftoralTemporalMessages
@@ -34,7 +34,7 @@ final class BareCluster {
     private var shards: [Shard]
     private var newestGroup = GroupID.firstWorkflows
 
-    init(shardCount: Int, bugs: EngineInjectedBugs) {
+    init(shardCount: Int, bugs: InjectedBugs) {
         let engine = ExecutionMachine(group: .firstWorkflows)
         engine.begin(level: Version.protocolLevel, requestKey: SipKey(low: 1, high: 2), at: agenda.now)
         engine.injectedBugs = bugs

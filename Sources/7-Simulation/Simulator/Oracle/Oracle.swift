@@ -1,6 +1,6 @@
 import RaftoralAuditor
 import RaftoralBase
-@_spi(Injected) import RaftoralEngine
+import RaftoralEngine
 import RaftoralEngineMessages
 
 /// Draws a plan of the actions that bare engines can do. Each seed has some of their features, and always messages or children.
@@ -22,10 +22,10 @@ package func oraclePlan(seed: UInt64) -> Plan {
 /// auditor's rules must hold.
 /// - Returns: `callCount` counts the calls of clients and of the worker, in both runs if there are two.
 package func compareShards(_ plan: Plan, seed: UInt64, delaysMessages: Bool) -> (findings: [Finding], callCount: Int) {
-    compareShards(plan, seed: seed, delaysMessages: delaysMessages, bugs: EngineInjectedBugs())
+    compareShards(plan, seed: seed, delaysMessages: delaysMessages, bugs: [])
 }
 
-func compareShards(_ plan: Plan, seed: UInt64, delaysMessages: Bool, bugs: EngineInjectedBugs) -> (
+func compareShards(_ plan: Plan, seed: UInt64, delaysMessages: Bool, bugs: InjectedBugs) -> (
     findings: [Finding], callCount: Int
 ) {
     let shards = BareCluster(shardCount: max(2, plan.shardCount), bugs: bugs)

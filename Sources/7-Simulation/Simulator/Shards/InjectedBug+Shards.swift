@@ -1,4 +1,4 @@
-@_spi(Injected) import RaftoralCluster
+import RaftoralBase
 
 // Bugs of spread namespaces. Each has to be caught by the rule that it names.
 extension InjectedBug {
@@ -26,19 +26,19 @@ extension InjectedBug {
         },
     ]
 
-    private static func storyBug(_ name: String, _ bugs: NodeInjectedBugs, _ story: ShardStory, _ rule: String)
+    private static func storyBug(_ name: String, _ mistake: InjectedBugs.Kind, _ story: ShardStory, _ rule: String)
         -> InjectedBug
     {
-        shardBug(name, bugs, rule) { $0.play(story) }
+        shardBug(name, mistake, rule) { $0.play(story) }
     }
 
     private static func shardBug(
-        _ name: String, _ bugs: NodeInjectedBugs, _ rule: String,
+        _ name: String, _ mistake: InjectedBugs.Kind, _ rule: String,
         _ play: @escaping @Sendable (inout SimulationOptions) -> Void
     ) -> InjectedBug {
         var bug = bug("shards: \(name)", seeds: 40, seconds: 6, [:]) {
             play(&$0)
-            $0.nodeBugs = bugs
+            $0.bugs = [mistake]
         }
         bug.rule = rule
         return bug

@@ -37,7 +37,7 @@ extension OutboxPart {
         if run.isRunning || child.parentClosePolicy == .abandon {
             guard remote.sender.isUnconfirmed, !remote.isHandedOver else { return }
             insertRemote(.childConfirmed(execution), after: remote, at: place, &change)
-        } else if !change.injectedBugs.missesLateChildren {
+        } else if !change.injectedBugs.contains(.missesLateChildren) {
             reached("a child in another shard starts after its parent's end")
             send(.parentClosed(.init(child: execution, policy: child.parentClosePolicy)))
         }

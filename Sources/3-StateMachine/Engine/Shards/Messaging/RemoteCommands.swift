@@ -40,7 +40,9 @@ extension ExecutionCommand.ReceiveMessage: EngineCommand {
     private func take(_ remote: RemoteMessage, in engine: ExecutionMachine, _ change: inout Change)
         throws(ExecutionRejection) -> MessageAnswer
     {
-        if let answer = engine.answers[remote.key, in: namespace], !change.injectedBugs.forgetsAnswers { return answer }
+        if let answer = engine.answers[remote.key, in: namespace], !change.injectedBugs.contains(.forgetsAnswers) {
+            return answer
+        }
         guard sentMilliseconds >= engine.answers.watermark else { throw .outdated }
         try engine.answers.requireRoom()
         guard var answer = engine.deliveries.act(on: remote, &change) else {

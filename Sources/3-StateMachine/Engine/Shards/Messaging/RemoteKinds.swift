@@ -133,7 +133,7 @@ extension Deliveries {
             if case .cancel = $0.message.content { return $0.key.receiverHash == remote.key.senderHash }
             return $0.message.initiatedEventID == initiatedID
         }
-        if isEarly, !change.injectedBugs.childEndOvertakesStart { return nil }
+        if isEarly, !change.injectedBugs.contains(.childEndOvertakesStart) { return nil }
         engine.update(parent, &change) { $0.children.didEnd(attributes, &$1) }
         return MessageAnswer(outcome: .done)
     }

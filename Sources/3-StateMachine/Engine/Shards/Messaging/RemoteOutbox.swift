@@ -203,7 +203,7 @@ extension Deliveries {
         _ first: OutgoingMessage, of sender: Execution, _ separated: inout LogIndex, _ change: inout Change
     ) -> Bool {
         guard engine.scope.isSpread, !sender.isHeld else { return false }
-        if change.injectedBugs.deliversRemoteLocally, sender.outbox.foreignHash(of: first.content) != nil {
+        if change.injectedBugs.contains(.deliversRemoteLocally), sender.outbox.foreignHash(of: first.content) != nil {
             engine.update(sender, &change) { run, _ in run.outbox.removeFirst() }
             report(MessageAnswer(outcome: .notFound), to: first, of: sender, &change)
             return true

@@ -1,5 +1,5 @@
 import RaftoralBase
-@_spi(Injected) import RaftoralCluster
+import RaftoralCluster
 import RaftoralEngineMessages
 import RaftoralTelemetry
 import RaftoralTemporalMessages

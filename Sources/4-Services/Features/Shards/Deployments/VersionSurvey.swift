@@ -1,6 +1,6 @@
 import RaftoralBase
 import RaftoralCluster
-@_spi(Injected) import RaftoralEngine
+import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralRouter
@@ -68,7 +68,7 @@ extension Workflows {
         _ deployments: [String], in home: Namespace, for call: any ServiceCall,
         _ body: @escaping (VersionSurvey) -> Void
     ) {
-        guard home.isSpread, !deployments.isEmpty, !engine.injectedBugs.drainsAtHome else {
+        guard home.isSpread, !deployments.isEmpty, !engine.injectedBugs.contains(.drainsAtHome) else {
             return body(VersionSurvey(of: home))
         }
         let timeout = { min(self.patience(of: call), .milliseconds(Self.shardWaitMillisecondsMax)) }

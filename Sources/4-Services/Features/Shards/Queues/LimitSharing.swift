@@ -1,6 +1,6 @@
 import RaftoralBase
 import RaftoralCluster
-@_spi(Injected) import RaftoralEngine
+import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralRouter
@@ -77,7 +77,7 @@ final class LimitSharing: EffectJob {
         ledgers[number] = ledger
         let limits = namespace.sharedLimits
         var (grant, prompts) = ledger.take(usage, limits: limits, now: dispatcher.now)
-        if dispatcher.engine.injectedBugs.limitsEachShard {
+        if dispatcher.engine.injectedBugs.contains(.limitsEachShard) {
             grant.ceilings = limits.ordered { $0.id < $1.id }.map { .init(limit: $0.id, count: Int64($0.count ?? 0)) }
             prompts = []
         }

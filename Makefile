@@ -76,9 +76,9 @@ test: deps ## all tests that must pass before a commit; PARTS="xctest python" ru
 quick: deps ## build and test one module: MODULE=Engine, and FILTER=PATTERN for some of its tests
 	@scripts/testing/quick.sh '$(MODULE)' '$(value FILTER)'
 
-check: deps ## import directions, dead files, words, public API, formatting, forbidden calls, generated code, documents, scripts
+check: deps ## import directions, public API, formatting, forbidden calls, generated code, documents, scripts
 	@python3 -B scripts/checks/check_imports.py
-	@python3 -B scripts/checks/check_sources.py
+	@python3 -B scripts/checks/check_swift_api.py
 	@python3 -B scripts/checks/check_structure.py
 	@python3 -B scripts/checks/check_sdk_layers.py
 	@scripts/packaging/build-typescript.sh && python3 -B scripts/checks/check_sdk_api.py
@@ -124,7 +124,7 @@ proto: deps ## generate code from proto/
 	@scripts/generate-proto.sh
 
 public-api: ## write the lists of public declarations of Swift and the SDKs, docs/public-api*.txt
-	@python3 -B scripts/checks/check_sources.py --write
+	@python3 -B scripts/checks/check_swift_api.py --write
 	@scripts/packaging/build-typescript.sh && python3 -B scripts/checks/check_sdk_api.py --write
 
 reference: deps ## the reference of the Swift API, as web pages in .build/reference

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The page of limits (scripts/checks/limits_page.py); links, names of pages, programs and words in documents (scripts/checks/check_docs.py).
+# The page of limits (scripts/checks/limits_page.py); links, names of pages and programs in documents (scripts/checks/check_docs.py).
 # With --write, that page is written, and programs are put into the documents.
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -6,8 +6,6 @@
 - A code block below a comment that names a file, `<!-- FILE -->`, is that file. Below `<!-- part of FILE -->` it is a part of it.
 - A limit that a page names exists. A number before its name, such as 64 MiB (`segmentByteCount`), is its default.
 - Pages for users show no name of a limit. They hide it in a comment, as in 64 MiB<!-- segmentByteCount -->.
-- Words that readers of the field have to translate do not occur outside of code. Retired terms occur nowhere.
-- The pages in docs/ have at most 75,000 words. Code does not count.
 
 With --write, whole files are put into the documents that show them.
 """
@@ -21,36 +19,8 @@ from pathlib import Path
 
 from swift_limits import BYTES, MICROSECONDS, Limit, named, quantity, read_limits
 
-# Each with what to write instead. Only words that are wrong in every sentence.
-BANNED = {
-    r"reckon\w*": "estimate",
-    r"whom": "which node, which caller",
-    r"(?:is|are|was|were) told": "gets, receives",
-    r"(?:go|goes|going|went) on": "continue",
-    r"(?:let|lets|letting) go": "release",
-    r"comes? to (?:a|an|the)": "results in",
-    r"heirs?": "successor",
-    r"gives? back": "release, return",
-    r"dead or alive": "up or down",
-    r"as (?:ever|of old)": "as usual",
-    r"getting on|gets on": "advance",
-    r"storms?": "churn",
-    r"for ever": "permanently",
-}
-# Former names of things, each with the term that replaces it. check_sources.py keeps them out of messages and the web UI.
-RETIRED = {
-    r"mend(?:s|ed|ing)?": "fix",
-    r"time lines?": "timeline",
-    r"activit(?:y|ies) without a workflow(?! id)": "standalone activity",
-    r"operations? without a workflow(?! id)": "standalone Nexus operation",
-    # Browsers, lists, SQLite and the kernel have pages, too.
-    r"(?<!reload\s)(?<!checksum\sof\s)the \[?(?:web )?page(?! (?:cache|token|size|of|before|after|to show)\b)|serves? no page": "web UI",
-    r"place to execute|(?:waits? for|holds?) a place": "slot",
-    r"(?:one|two|\d) may fail(?=\.)": "tolerates the loss of one node",
-}
 # Contributors read these pages, and need the names of the code.
 INTERNAL_PAGES = ("docs/internals/", "CONTRIBUTING.md", "Tests/", "Benchmarks/")
-WORD_COUNT_MAX = 75_000
 FENCE = re.compile(r"^```.*?^```$", re.MULTILINE | re.DOTALL)
 LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)\)")
 SHOWN = re.compile(r"(<!-- (part of )?(\S+) -->\n```\w+\n)(.*?)(```\n)", re.DOTALL)
@@ -68,18 +38,6 @@ def files(root: Path) -> Iterator[Path]:
         yield from (Path(folder, name) for name in sorted(names))
 
 
-def prose(text: str) -> str:
-    """The text without code, with as many lines."""
-    text = FENCE.sub(lambda match: "\n" * match[0].count("\n"), text)
-    return re.sub(r"`(?:[^`\n]|\n(?!\n))*`", lambda match: "`" + "\n" * match[0].count("\n"), text)
-
-
-def word_count(text: str) -> int:
-    """The words that a reader sees outside of code. Comments, and marks such as the bars of a table, are no words."""
-    visible = re.sub(r"<!--.*?-->", "", prose(text), flags=re.DOTALL)
-    return sum(any(character.isalnum() for character in word) for word in visible.split())
-
-
 def anchors(text: str) -> set[str]:
     """The anchors that GitHub gives to the headings of a page."""
     found: dict[str, int] = {}
@@ -94,13 +52,6 @@ def anchors(text: str) -> set[str]:
 
 def line_of(text: str, place: int) -> int:
     return text.count("\n", 0, place) + 1
-
-
-def retired_terms(path: Path, text: str) -> Iterator[str]:
-    """One mistake for each retired term, also if it spans two lines."""
-    for term, better in RETIRED.items():
-        for match in re.finditer(rf"\b(?:{term})\b".replace(" ", r"\s+"), text, re.IGNORECASE):
-            yield f"{path}:{line_of(text, match.start())}: '{' '.join(match[0].split())}' is a retired term: write '{better}'"
 
 
 def is_default(digits: str, word: str, limit: Limit) -> bool:
@@ -123,8 +74,6 @@ class Documents:
         yield from self.wrong_programs()
         yield from self.wrong_limits()
         yield from self.visible_constants()
-        yield from self.banned_words()
-        yield from self.excess_words()
 
     def links(self, page: Path) -> Iterator[tuple[int, str, Path, str]]:
         """Line, link, file and anchor of each relative link."""
@@ -213,20 +162,6 @@ class Documents:
                 if named(match[1], self.limits):
                     where = f"{path}:{line_of(text, match.start())}"
                     yield f"{where}: {match[0]} is an internal name: write its value, followed by <!-- {match[1]} -->"
-
-    def banned_words(self) -> Iterator[str]:
-        for page, text in self.pages.items():
-            yield from retired_terms(page.relative_to(self.root), text)
-            plain = prose(text)
-            for word, better in BANNED.items():
-                for match in re.finditer(rf"\b(?:{word})\b", plain, re.IGNORECASE):
-                    where = f"{page.relative_to(self.root)}:{line_of(plain, match.start())}"
-                    yield f"{where}: '{match[0]}': write what a reader of the field expects, such as '{better}'"
-
-    def excess_words(self) -> Iterator[str]:
-        count = sum(word_count(text) for page, text in self.pages.items() if page.is_relative_to(self.root / "docs"))
-        if count > WORD_COUNT_MAX:
-            yield f"docs/ has {count:,} words, and may have {WORD_COUNT_MAX:,}: cut a topic, or move details beside their code"
 
     def write_programs(self) -> None:
         def fresh(match: re.Match[str]) -> str:

@@ -16,7 +16,7 @@ FORBIDDEN_CALL = re.compile(r"try!|fatalError\(|usleep\(|Thread\.sleep|as! ")
 UNDERSCORED_MEMBER = re.compile(r"\._(?!withUnsafeGuaranteedRef\b)[A-Za-z]\w*")
 LOGGER_CALL = re.compile(r"\blogger\(")
 # Others can cause the log lines of these modules. PeerLinks has a limiter of its own for each peer.
-RATE_LIMITED = {"Access", "Cluster", "Features", "Legacy", "Node", "Reactor", "Router", "Transport", "Workflows"}
+RATE_LIMITED = {"Access", "Cluster", "Features", "Migrations", "Node", "Reactor", "Router", "Transport", "Workflows"}
 # A migration ends before the node serves, so nobody else can cause its lines, and each of them tells of progress.
 MIGRATION_LOG = "machines(configuration) { logger(.notice,"
 

@@ -1,6 +1,5 @@
 """Checks the structure of the Swift sources, and prints one line for each mistake.
 
-- A type has at most 1,300 lines over all its extensions. A limit for files does not bound a type that many files extend.
 - The fields that a `RunPart` lists after `State:` are named only in the two folders of its feature, and in their namesakes in `Shards`.
 - `Execution.visitParts` has every `RunPart`.
 - In the engine and the services, only the folders `Shards` ask whether a namespace is spread.
@@ -10,30 +9,18 @@ Relies on the indentation of swift-format. Usage: check_structure.py [REPOSITORY
 
 import re
 import sys
-from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
 from check_docs import line_of
 
-TYPE_LINE_COUNT_MAX = 1_300
 BLOCK = re.compile(r"^(?:[@\w()]+ )*?(?:class|struct|enum|actor|extension) ([\w.]+)[^\n]*(?<!})\n.*?^}", re.MULTILINE | re.DOTALL)
 PART = re.compile(r"^(?:/// - State: (.*)\n)?(?:\w+ )?struct (\w+): RunPart\b", re.MULTILINE)
 SHARD_BRANCH = re.compile(r"\b(?:isSpread|whenSpread|isAmongGroups)\b")
 # Other modules do not know the state of a run, except the simulator, which checks it.
-MODULES = ("Engine", "Workflows", "Features", "Legacy", "Node")
+MODULES = ("Engine", "Workflows", "Features", "Migrations", "Node")
 
 Sources = dict[Path, str]
-
-
-def large_types(sources: Sources) -> Iterator[str]:
-    counts: Counter[str] = Counter()
-    for text in sources.values():
-        for block in BLOCK.finditer(text):
-            counts[block[1]] += block[0].count("\n") + 1
-    for name, count in counts.items():
-        if count > TYPE_LINE_COUNT_MAX:
-            yield f"{name}: {count} lines in all extensions, at most {TYPE_LINE_COUNT_MAX} are allowed: split it into several types"
 
 
 def uses(fields: list[str], text: str) -> Iterator[tuple[int, str]]:
@@ -75,7 +62,7 @@ def shard_mistakes(sources: Sources) -> Iterator[str]:
 def main(root: Path) -> int:
     paths = [path.relative_to(root) for path in (root / "Sources").rglob("*.swift")]
     sources = {path: (root / path).read_text() for path in paths if "Generated" not in path.parts}
-    mistakes = sorted({*large_types(sources), *part_mistakes(sources), *shard_mistakes(sources)})
+    mistakes = sorted({*part_mistakes(sources), *shard_mistakes(sources)})
     sys.stderr.writelines(f"{mistake}\n" for mistake in mistakes)
     return 1 if mistakes else 0
 

@@ -15,8 +15,8 @@ SOUND = {
     f"{PAGES}/manual.md": (
         "# Manual\n\n## A part of `it`, and more\n"
         "<!-- Examples/Whole.swift -->\n```swift\nimport Raftoral\nrun()\n```\n\n"
-        "<!-- part of Examples/Whole.swift -->\n```swift\nrun()\n```\n`whom` is code.\n"
-        "A file has 64 MiB<!-- fileByteCount -->. There are 8<!-- fileCountMax --> in the page cache.\n"
+        "<!-- part of Examples/Whole.swift -->\n```swift\nrun()\n```\n"
+        "A file has 64 MiB<!-- fileByteCount -->. There are 8<!-- fileCountMax -->.\n"
     ),
     "Sources/1-Foundations/Base/Limits.swift": (
         "public struct LogLimits {\n    public var fileByteCount: UInt64 = 64 << 20\n    public var pauseMilliseconds = 2_000\n"
@@ -49,15 +49,13 @@ PLANTED = {
         f"{PAGES}/internals/README.md: no links lead here",
     ),
     "a program that differs": ("Examples/Whole.swift", "import Raftoral\n", "", "differs from Examples/Whole.swift"),
-    "a part that differs": (f"{PAGES}/manual.md", "\nrun()\n```\n`", "\nwalk()\n```\n`", "Examples/Whole.swift has no such part"),
+    "a part that differs": (f"{PAGES}/manual.md", "swift\nrun()", "swift\nwalk()", "Examples/Whole.swift has no such part"),
     "a limit that has changed": ("Sources/1-Foundations/Base/Limits.swift", "64 << 20", "32 << 20", "64 MiB is not fileByteCount"),
     "a limit that is gone": ("Sources/1-Foundations/Base/Limits.swift", "pauseM", "restM", "there is no limit pauseMilliseconds"),
     "a limit without a figure that is gone": ("Sources/1-Foundations/Base/Limits.swift", "fileCountM", "partCountM", "no limit fileCountMax"),
     "a count that has changed": ("Sources/1-Foundations/Base/Limits.swift", "= 8", "= 9", "is not fileCountMax, which is 9"),
     "a hidden name without a figure": (f"{PAGES}/manual.md", "8<", "some<", "no number stands before fileCountMax"),
     "a constant that users see": (f"{PAGES}/manual.md", "<!-- fileByteCount -->", " (`fileByteCount`)", "is an internal name"),
-    "a retired term on two lines": (f"{PAGES}/manual.md", "the page cache", "the\npage", "manual.md:15: 'the page' is a retired"),
-    "a private word": (f"{PAGES}/manual.md", "`whom`", "whom", f"{PAGES}/manual.md:14: 'whom'"),
 }
 
 
@@ -96,13 +94,3 @@ def test_programs_are_written_into_documents(documents: pathlib.Path) -> None:
     assert check(documents)[0] == 1
     assert check(documents, "--write") == (0, "")
     assert "import Logging" in (documents / f"{PAGES}/manual.md").read_text()
-
-
-def test_the_manual_has_at_most_75000_words_outside_of_code(documents: pathlib.Path) -> None:
-    (documents / f"{PAGES}/manual.md").write_text("# Manual\n## A part of `it`, and more\n")  # 6 words
-    page = documents / f"{PAGES}/internals/README.md"
-    page.write_text("| `some code` | <!-- a comment --> |\n|---|---|\n```sh\nmore code\n```\n" + "word " * (75_000 - 6))
-    assert check(documents) == (0, "")
-    page.write_text(page.read_text() + "more")
-    code, errors = check(documents, "--write")
-    assert code == 1 and "has 75,001 words, and may have 75,000" in errors

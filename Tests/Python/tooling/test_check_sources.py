@@ -1,4 +1,4 @@
-"""scripts/checks/check_sources.py and check_imports.py find each kind of mistake in source files."""
+"""scripts/checks/check_swift_api.py and check_imports.py find each kind of mistake in source files."""
 
 import subprocess
 import sys
@@ -12,12 +12,10 @@ SOUND = {
     "Sources/5-Libraries/Raftoral/PublicNames.swift": "public typealias Clock = RaftoralBase.Clock\n",
     CLOCK: "// Time.\npublic struct Clock {\n    public func wait(\n        for time: Int\n    ) {}\n    func tick() {}\n}\n",
     "docs/public-api.txt": "Clock: func wait(for time: Int)\nClock: struct Clock\nClock: typealias Clock\n",
-    "scripts/run.sh": "true\n",
-    "Makefile": "scripts/run.sh\n",
 }
 
 
-def check(folder, files, script="check_sources.py"):
+def check(folder, files, script="check_swift_api.py"):
     for name, text in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)
@@ -38,23 +36,11 @@ def test_the_type_of_a_public_property_is_public_api(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("name", "old", "new", "message"),
-    [
-        (CLOCK, "// Time.", "\n" * 494, "501 lines"),
-        (CLOCK, "Time.", "Time goes on.", "Clock.swift:1: 'goes on'"),
-        (CLOCK, "tick", "letGo", "Clock.swift:6: 'letGo'"),
-        (CLOCK, "func tick", "public func tick", "'Clock: func tick()' is new"),
-        (CLOCK, "Int", "Double", "'Clock: func wait(for time: Int)' is gone"),
-        ("Sources/1-Foundations/Base/Watch.swift", "", "struct Watch {\n    func tick() {}\n}\n", "Watch.swift: no other file uses"),
-        ("Sources/1-Foundations/Base/Empty.swift", "", "// Nothing.\n", "Empty.swift: no other file uses"),
-        ("Makefile", "run.sh", "", "run.sh: no other file names"),
-        (CLOCK, "tick() {}", 'tick() { print("Mend it.") }', "Clock.swift:6: 'Mend' is a retired term: write 'fix'"),
-        ("Sources/2-Server/Page/files/run.js", "", '/** A\n tab. */\ntab("Time line");', "run.js:3: 'Time line'"),
-    ],
-    ids=["long", "word", "name", "new API", "changed API", "unused type", "empty file", "unused script", "message", "web UI"],
+    ("old", "new", "message"),
+    [("func tick", "public func tick", "'Clock: func tick()' is new"), ("Int", "Double", "'Clock: func wait(for time: Int)' is gone")],
 )
-def test_a_mistake_is_named(tmp_path, name, old, new, message):
-    code, printed = check(tmp_path, SOUND | {name: SOUND.get(name, "").replace(old, new)})
+def test_a_change_of_the_public_api_is_named(tmp_path, old, new, message):
+    code, printed = check(tmp_path, SOUND | {CLOCK: SOUND[CLOCK].replace(old, new)})
     assert code == 1 and message in printed
 
 

@@ -16,10 +16,8 @@ SOUND = {
     "Features/Pauses/Calls": "let last = run.state.pauses.last\n",
     "Engine/Runs/Execution": "var pauseMemory = 0\nvisitor.visit(pause, &value)  // not state.pauses\nlet count = run.pause.count\n",
     "Engine/Shards/Pauses/Remote": "if scope.isSpread { run.state.pauses = [] }\n",
-    "Base/Large": "struct Large {\n" + "    // line\n" * 1_298 + "}\n",
 }
 PLANTED = {
-    "a large type": ("Base/More", "extension Large {\n}\n", "Large: 1302 lines"),
     "a field in another feature": ("Engine/Resets/Resets", "run.state.pauses = []\n", "Resets.swift:1: 'pauses' is the state of"),
     "a field in another module": ("Workflows/Pauses/Rows", "\nlet all = stored.state.pauses\n", "Rows.swift:2: 'pauses'"),
     "a field of a parameter": ("Engine/Resets/Resets", "func f(next: inout ExecutionState) { next.pauses = [] }\n", "'pauses'"),

@@ -66,13 +66,6 @@ def test_the_settings_file_of_the_manual_has_two_issuers(processes, tmp_path, se
         wait_for("both", lambda: code(node, people.token()) == code(node, pods.token(sub=ACCOUNT, aud="raftoral")) == "OK")
 
 
-def test_a_repeated_issuer_is_one_issuer(processes, secured):
-    with Issuer() as issuer:
-        node = processes.node("--bootstrap", *secured, *issuer.flags, "--oidc-issuer", issuer.url).wait_until_running()
-        wait_for("the keys", lambda: code(node, issuer.token()) == "OK")
-        assert "--oidc-issuer is repeated" in node.err.text
-
-
 def issuers(count):
     return " ".join(f"--oidc-issuer http://127.0.0.1/{number} --oidc-audience a" for number in range(count))
 
@@ -82,6 +75,7 @@ def issuers(count):
     [
         (issuers(1) + " --oidc-issuer http://127.0.0.1/b", "needs --oidc-audience"),
         (f"{issuers(2)} {issuers(1)}", "give each once"),
+        (f"{issuers(1)} {issuers(1)}", "give each once"),
         (issuers(2) + " --oidc-client-id a", "only at the first"),
         (issuers(3), "line 1: add issuer=URL"),
         (issuers(17), "at most 16"),

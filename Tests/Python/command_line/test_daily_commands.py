@@ -36,7 +36,7 @@ def stored(node, name):
     return answer["schedule"] | {key: answer.get(key) for key in ("memo", "searchAttributes")}
 
 
-def test_an_update_changes_only_what_it_names(node, monkeypatch):
+def test_an_update_changes_only_what_it_names(node):
     tags = {"memo": {"fields": {"owner": "Ada"}}, "searchAttributes": {"indexedFields": {"Region": "eu"}}}
     workflow = START | tags | {
         "workflowId": "w", "input": [1, "two"], "header": {"fields": {"trace": "t"}}, "retryPolicy": {"maximumAttempts": 3},
@@ -49,7 +49,6 @@ def test_an_update_changes_only_what_it_names(node, monkeypatch):
         "state": {"paused": True, "notes": "old", "limitedActions": True, "remainingActions": 7},
     }})
     expected = stored(node, "rich")
-    monkeypatch.setenv("RAFTORAL_TASK_QUEUE", "of-a-worker")
     node.run("schedule update rich --notes new")
     expected["state"]["notes"] = "new"
     assert stored(node, "rich") == expected
@@ -104,25 +103,43 @@ def test_each_option_of_a_schedule_can_be_cleared(node):
     assert stored(node, "full") == stored(node, "bare")
 
 
-def test_the_last_of_a_repeated_flag_counts_as_in_earlier_releases(node):
+def test_each_value_of_a_repeated_flag_counts(node):
     create = "schedule create --type Waits --task-queue unpolled --paused"
-    node.run(f"{create} last --input broken --input=-1 --input 2 --every 1h --every=2h")
-    node.run(f"{create} both --arg 1 --arg 2 --interval 1h --interval 2h")
-    for name, arguments, intervals in [("last", [2], ["7200s"]), ("both", [1, 2], ["3600s", "7200s"])]:
+    for name, argument, interval in [("first", "--input", "--every"), ("second", "--arg", "--interval")]:
+        node.run(f"{create} {name} {argument}=-1 {argument} 2 {interval} 1h {interval}=2h")
         schedule = stored(node, name)
-        assert schedule["action"]["startWorkflow"]["input"] == arguments
-        assert [one["interval"] for one in schedule["spec"]["interval"]] == intervals
-    assert node.json('workflow start --type fibonacci --input 1 --input {"n":3} --wait')["resultJSON"] == {"result": 2}
+        assert schedule["action"]["startWorkflow"]["input"] == [-1, 2]
+        assert [one["interval"] for one in schedule["spec"]["interval"]] == ["3600s", "7200s"]
+    assert "takes one argument" in node.run('workflow start --type fibonacci --input 1 --input {"n":3}', code=FAILED)
 
 
-def test_settings_for_other_commands_do_not_reach_newer_flags(node, monkeypatch):
-    settings = {"TASK_QUEUE": "q", "CRON": "0 6 * * *", "DELAY": "1h", "ATTEMPTS": "2", "WORKFLOW_ID": "w", "TYPE": "fibonacci"}
-    for name, value in (settings | {"INPUT": '{"n":3}'}).items():
+@pytest.mark.parametrize(("name", "line"), [
+    ("CRON", "workflow start --type fibonacci --id untouched"),
+    ("TASK_QUEUE", "workflow start --type fibonacci --id untouched"),
+    ("INPUT", "workflow start --type fibonacci --id untouched"),
+    ("TASK_QUEUE", "schedule update untouched --notes new"),
+    ("QUERY", "batch start terminate --reason r --yes"),
+    ("RUN_ID", "workflow terminate untouched"),
+    ("BUILD_ID", "deployment pin shop --id untouched"),
+    ("GROUP", "namespace create untouched"),
+    ("NAMESPACE", "group split 1 --nodes 2"),
+    ("NODES", "group add"),
+])
+def test_a_setting_that_would_change_a_command_is_refused_by_name(node, monkeypatch, name, line):
+    with monkeypatch.context() as patch:
+        patch.setenv(f"RAFTORAL_{name}", "1")
+        text = node.run(line, code=USAGE)
+    assert f"RAFTORAL_{name}: " in text and f"takes '{name.lower().replace('_', '-')}' only as a flag" in text
+    node.run("workflow describe untouched", code=NOT_FOUND)
+
+
+def test_settings_give_what_a_command_requires_and_flags_override_the_others(node, monkeypatch):
+    for name, value in {"TYPE": "fibonacci", "INPUT": '{"n":9}', "EVERY": "1h", "REASON": "old"}.items():
         monkeypatch.setenv(f"RAFTORAL_{name}", value)
-    result = node.json("workflow start --wait")
-    assert result["resultJSON"] == {"result": 2} and result["workflowID"] != "w"
-    assert "1 run matches" in node.run("batch start cancel --id w --reason r", code=FAILED)
-    assert "give --workflow" in node.run("activity pause a", code=NOT_FOUND)
+    assert node.json('workflow start --id typed --input {"n":3} --wait')["resultJSON"] == {"result": 2}
+    node.run("batch start cancel --id typed --yes")
+    monkeypatch.setenv("RAFTORAL_TYPE", "ping_pong")
+    assert node.json('workflow start --like typed --id copied --input {"n":4} --allow-repeats --wait')["resultJSON"] == {"result": 3}
 
 
 def test_a_rollback_ends_the_ramp_and_then_returns_to_the_previous_version(node):

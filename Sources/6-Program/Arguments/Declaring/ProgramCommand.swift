@@ -44,11 +44,13 @@ package struct CommandInfo: Sendable {
     /// Runs when a flag, or nothing, follows this command.
     let defaultSubcommand: Subcommand?
     let aliases: [String]
+    /// The flags that `validate` requires, although they are declared with a default. Settings may give them.
+    let requiredFlags: [String]
 
     package init(
         name: String, summary: String, details: String? = nil, version: String? = nil, subcommands: [Subcommand] = [],
         sections: KeyValuePairs<String, [Subcommand]> = [:], defaultSubcommand: Subcommand? = nil,
-        aliases: [String] = []
+        aliases: [String] = [], requiredFlags: [String] = []
     ) {
         self.name = name
         self.summary = summary
@@ -57,6 +59,7 @@ package struct CommandInfo: Sendable {
         self.sections = (subcommands.isEmpty ? [] : [(nil, subcommands)]) + sections.map { ($0.key, $0.value) }
         self.defaultSubcommand = defaultSubcommand
         self.aliases = aliases
+        self.requiredFlags = requiredFlags
     }
 
     var names: [String] { [name] + aliases }

@@ -11,16 +11,12 @@ struct SettingRules {
         "cron", "data", "id", "weight", "input", "input-file", "signal-input", "memo", "non-retryable",
         "oidc-parameter",
     ]
-    /// These change only what their command line names. Their settings are those of TLS and `connectionFlags`.
-    private static let editingCommands = [
-        ["schedule", "update"], ["activity", "update"], ["activity", "update-options"],
-    ]
     private static let connectionFlags: Set = ["address", "namespace", "output", "timeout", "token-file"]
     /// Of each pair a command takes one. The one that is given as a flag overrides a setting of the other.
     private static let alternatives = [
         ("bootstrap", "peers"), ("bootstrap", "repair-from-peers"), ("in-memory", "data-dir"), ("address", "ip"),
         ("address", "port"), ("data-dir", "db-filename"), ("admin-address", "metrics-port"), ("input", "input-file"),
-        ("data-dir", "members"), ("bootstrap", "bootstrap-expect"),
+        ("data-dir", "members"), ("bootstrap", "bootstrap-expect"), ("like", "type"), ("halve", "namespace"),
     ]
 
     /// The words that name the command.
@@ -32,17 +28,15 @@ struct SettingRules {
     /// `config check` reads the settings itself, as those of a node.
     var readsSettings: Bool { command != ["config", "check"] }
 
-    /// Workers and build scripts have variables such as `RAFTORAL_TASK_QUEUE`, which must not change a schedule or a run.
-    func takes(_ name: String) -> Bool {
-        // Nothing can be moved back, so neither a shell's namespace nor a node's group decides where a namespace goes.
+    /// Of a client command, settings give only the connection and what the command requires, so they never change a complete
+    /// command line. Otherwise a `RAFTORAL_CRON` that is meant for schedules would make `workflow start` repeat its workflow.
+    func takes(_ name: String, isRequired: Bool) -> Bool {
+        // `standby promote` calls nodes as a client, but runs with the settings of a node.
+        guard scope == .client, command.first != "standby" else { return true }
+        // Nothing can be moved back, so no setting decides which namespace goes where.
         if command.first == "group", ["namespace", "nodes"].contains(name) { return false }
-        if command.first == "namespace", name.hasPrefix("group") { return false }
-        if Self.connectionFlags.contains(name) || name.hasPrefix("tls") || scope != .client { return true }
-        if Self.editingCommands.contains(command) || given.contains("like") { return false }
-        if let released = ReleasedCommand(command) {
-            return released.settings.contains(name) || Self.oneTimeFlags.contains(name)
-        }
-        return !["run-id", "build-id"].contains(name) && !(command.first == "limit" && name == "task-queue")
+        let isOfSource = command == ["import"] && name.hasPrefix("from")
+        return isRequired || isOfSource || Self.connectionFlags.contains(name) || name.hasPrefix("tls")
     }
 
     /// Whether the command line has this flag, or one that excludes it.
@@ -65,6 +59,11 @@ extension CommandSyntax {
     var settingNames: Set<String> { Set(settable.flatMap(\.longNames)) }
 
     func flag(_ name: String) -> Parameter? { settable.first { $0.longNames.contains(name) } }
+
+    /// False for an alias: the `RAFTORAL_BUILD_ID` of a worker is not meant as the `--build` of a command.
+    func requires(_ name: String) -> Bool {
+        info.requiredFlags.contains(name) || parameters.contains { $0.name == name && $0.isRequired }
+    }
 
     var isNode: Bool { info.name == "serve" || info.name == "follow" }
 

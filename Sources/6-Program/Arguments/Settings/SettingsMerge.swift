@@ -17,11 +17,9 @@ struct SettingsMerge {
         typed = selection.scanner.assignments
         rules = SettingRules(
             command: selection.typedNames, scope: command.scope, given: Set(typed.flatMap(\.parameter.longNames)))
-        applied.warnings = ReleasedCommand(rules.command)?.dropOverridden(from: &typed) ?? []
         if let fileFlag, let parameter = command.parameter(spelled: "--config") {
             typed.append(Assignment(parameter: parameter, text: fileFlag))
         }
-        dropRepeatedIssuer()
     }
 
     var assignments: [Assignment] { added + typed + issuers }
@@ -52,14 +50,6 @@ struct SettingsMerge {
             }
         }
         checkFirstIssuer(among: settings + lines.filter { $0.issuer == nil })
-    }
-
-    /// A command line that repeats its only issuer has one issuer, as in release 0.4.0.
-    private mutating func dropRepeatedIssuer() {
-        let indices = typed.indices.filter { typed[$0].parameter.name == "oidc-issuer" }
-        guard indices.count > 1, Set(indices.map { typed[$0].text }).count == 1 else { return }
-        applied.warnings.append("--oidc-issuer is repeated with the same URL, so it names one issuer. Give it once.")
-        for index in indices.dropFirst().reversed() { typed.remove(at: index) }
     }
 
     /// The first issuer gets the lines of the access file, so no other may take its place unnoticed.
@@ -117,7 +107,7 @@ struct SettingsMerge {
     }
 
     private mutating func add(_ setting: Setting) throws(SettingsFailure) {
-        guard let flag = command.flag(setting.name), rules.takes(setting.name) else { return }
+        guard let flag = command.flag(setting.name) else { return }
         let name = flag.negation == "--" + setting.name ? setting.name : flag.name
         let opposite = SettingRules.opposite(of: name)
         guard !rules.isOverridden(name), !applied.used.contains(where: { $0.name == name || $0.name == opposite })
@@ -127,6 +117,11 @@ struct SettingsMerge {
         guard !SettingRules.oneTimeFlags.contains(name) else {
             return applied.warnings.append(
                 "\(setting.source) has no effect: it is for one command. Give it as --\(name).")
+        }
+        guard rules.takes(name, isRequired: command.requires(setting.name)) else {
+            throw SettingsFailure(
+                "\(setting.source): '\(command.title)' takes '\(setting.name)' only as a flag. "
+                    + "Give --\(setting.name) if you mean it, and remove the setting.")
         }
         applied.used.append((name, setting.source))
         let text = setting.values.joined(separator: ",")

@@ -31,7 +31,8 @@ package struct ActivityCommand: NamedCommand {
         static let info = CommandInfo(
             name: "start", summary: "Start a standalone activity. By default, an attempt may take 10 minutes.",
             details:
-                "For example: raftoral activity start --type resize --task-queue images --input '\"a.png\"' --wait")
+                "For example: raftoral activity start --type resize --task-queue images --input '\"a.png\"' --wait",
+            requiredFlags: ["task-queue"])
 
         @Include var options: ClientOptions
         @Include var scope: NamespaceOption

@@ -8,7 +8,7 @@ struct ScheduleOptions: ArgumentGroup {
     @Option(
         "--every --interval",
         help: .duration(
-            "An interval, such as 12h. 1h/15m is 15 minutes past every hour. Repeat --interval for several."),
+            "An interval, such as 12h. 1h/15m is 15 minutes past every hour. May be repeated."),
         transform: ScheduleOptions.interval)
     var every: [Temporal.IntervalSpec] = []
     @Option(help: "The time zone of the cron expressions, such as Europe/Berlin. A new schedule uses UTC.")

@@ -8,7 +8,7 @@ struct InputOptions: ArgumentGroup {
     // A value may begin with a minus sign.
     @Option(
         "--input --value --arg", allowsDash: true,
-        help: Help("An argument, as JSON. Repeat --arg for several.", valueName: "json"))
+        help: Help("An argument, as JSON. Repeat it for several.", valueName: "json"))
     var input: [String] = []
 
     @Option(

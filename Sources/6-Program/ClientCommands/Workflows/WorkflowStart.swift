@@ -14,7 +14,8 @@ extension WorkflowCommands {
                 Examples:
                   raftoral workflow start --type Greet --task-queue hello --input '"Ada"' --wait
                   raftoral workflow start --like order-17 --task-queue orders
-                """)
+                """,
+            requiredFlags: ["type"])
 
         @Option(help: "The workflow type. Required without --like.") var type: String?
         @Option(help: "The task queue of its workers. Omit it for a Swift workflow.") var taskQueue: String?
@@ -39,7 +40,7 @@ extension WorkflowCommands {
         @Include(title: "Workflow options") var settings: WorkflowStartOptions
         @Include var options: ClientOptions
 
-        /// Such a start uses Raftoral's own API, which nodes of all releases serve and which takes a version.
+        /// Such a start uses Raftoral's own API, which takes a version.
         private var isPlainSwift: Bool { taskQueue == nil && like == nil && signal == nil && !settings.isGiven }
 
         func validate() throws {
@@ -127,21 +128,13 @@ extension WorkflowCommands {
             return request
         }
 
-        /// Nil: this is no copy, or a node of an earlier release cannot judge it and the user has consented.
+        /// Nil: this is no copy.
         private func judgeCopy(_ client: ClusterClient) async throws(ClientFailure) -> PlanCopyResponse? {
             guard let like else { return nil }
-            let verdict: PlanCopyResponse
-            do {
-                verdict = try await client.call(
-                    PlanCopyRequest(
-                        namespace: scope.namespace, workflowID: like, run: likeRun ?? "", allowsRepeats: allowRepeats,
-                        newWorkflowID: id))
-            } catch {
-                guard error.code == .unimplemented else { throw error }
-                guard !allowRepeats else { return nil }
-                throw ClientFailure("The node runs an older release, which cannot tell whether a copy repeats a step.")
-                    .adding("Upgrade the cluster, or use the command of that release.")
-            }
+            let verdict = try await client.call(
+                PlanCopyRequest(
+                    namespace: scope.namespace, workflowID: like, run: likeRun ?? "", allowsRepeats: allowRepeats,
+                    newWorkflowID: id))
             let plan = verdict.plan ?? RepairPlan()
             guard plan.obstacle.isEmpty else {
                 guard plan.needsRepeats else { throw ClientFailure(plan.obstacle) }

@@ -6,7 +6,7 @@ import RaftoralMessages
 /// `raftoral cluster …`
 package enum ClusterCommands {
     package static let all: [any NamedCommand.Type] = [
-        Status.self, Members.self, Remove.self, Replace.self, TransferLeader.self, Upgrade.self, Verify.self,
+        Status.self, Members.self, Remove.self, Replace.self, TransferLeader.self, Verify.self,
     ]
 
     static func requireLeaders(_ asked: ClusterStatusResponse) throws(ClientFailure) {

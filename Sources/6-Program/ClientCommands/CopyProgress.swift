@@ -36,7 +36,7 @@ final class CopyProgress {
             ClusterServicePath.getBackupProgress, GetBackupProgressRequest(), GetBackupProgressResponse.self,
             timeout: .seconds(10)
         ) { [weak self] result in
-            // The backup does not depend on this call, which a node of release 0.2.0 lacks.
+            // The backup does not depend on this call.
             if case .success(let progress) = result { self?.show(progress) }
             self?.askLater()
         }

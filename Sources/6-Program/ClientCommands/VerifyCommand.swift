@@ -44,12 +44,7 @@ extension ClusterCommands {
 
         /// Equal replicas do not show that the groups fit together.
         private func checkCoverage(_ client: ClusterClient) async throws(ClientFailure) {
-            let listed: ListGroupsResponse
-            do throws(ClientFailure) { listed = try await client.call(ListGroupsRequest()) } catch {
-                // An earlier release has only one group.
-                if error.code == .unimplemented { return }
-                throw error
-            }
+            let listed = try await client.call(ListGroupsRequest())
             if let awaited = listed.groups.first(where: { $0.phase == .awaited }) {
                 throw ClientFailure(
                     "group \(awaited.groupID) waits for its data: restore or recover its first node", .unavailable)

@@ -194,5 +194,5 @@ def test_a_shorter_retention_counts_its_runs_asks_on_a_terminal_and_frees_their_
     for p, flags in zip(scripts, ([], ["--output", "json"], ["--output", "json", "--yes"]), strict=True):
         code, out, err = processes.run("namespace", "update", p.name, "--retention", "1s", "--address", node.address, *flags)
         assert code == 0 and (json.loads(out)["expiredRuns"] == 2 if flags else "2 ended runs deleted" in out), err
-        assert err == "" if "--yes" in flags else err.startswith(f"! A retention of 1s deletes 2 ended runs of namespace {p.name}")
+        assert err == ""
         wait_for("the bytes are free", lambda p=p: p.usage().stored_byte_count == p.info().history_size_bytes)

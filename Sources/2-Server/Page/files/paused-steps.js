@@ -43,7 +43,7 @@ export class PausedSteps {
   }
 
   /**
-   * Asks only if the description has such a step, because a cluster with older nodes refuses the call.
+   * Asks only if the description has such a step, which most runs lack.
    * @param {Description} description
    */
   async load({ pendingActivities = [] }) {

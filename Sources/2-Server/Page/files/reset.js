@@ -160,9 +160,7 @@ export function resetMany(query, namespace, isRetry = false) {
     // The selection comes first, so that the plan covers all its runs.
     planned[point + repeats] = await select();
     const request = { namespace, query, allowsRepeats: Boolean(repeats), resetTo: resetTo(point) };
-    const answer = await call("PlanBatchRepair", request, { seconds: 70 });
-    if (point !== "repair" && !answer.judgesResets) throw new Error("Such a job needs this release on all nodes. Finish the upgrade.");
-    return answer;
+    return call("PlanBatchRepair", request, { seconds: 70 });
   });
   const selected = (/** @type {Values} */ { point, repeats }) => planned[point + repeats];
   /** @param {Values} values */

@@ -88,7 +88,7 @@ extension ActivityCommand {
             do throws(ClientFailure) {
                 return try await client.call(request).steps.contains { $0.activityID.isExactly(lost.activityID) }
             } catch {
-                // The run is gone, or the cluster is too old to pause steps.
+                // The run is gone, or the caller's role may not ask.
                 guard error.exit == .unavailable else { return false }
                 throw error
             }

@@ -4,17 +4,14 @@ import RaftoralTemporalMessages
 
 // A job acts on no other runs than its preview has counted.
 extension BatchCommand.Start {
-    /// Returns nil for a list of ids, and for a node of an earlier release.
+    /// Returns nil for a list of ids.
     func selectRuns(_ client: ClusterClient) async throws(ClientFailure) -> SelectBatchRunsResponse? {
         guard id.isEmpty else { return nil }
         let isReset = action.isRepair || action.resetTo != nil || action == .dismiss
         let request = SelectBatchRunsRequest(
             namespace: scope.name, query: query, reach: isReset ? .newest : action == .delete ? .all : .running,
             isOfActivities: activities)
-        do { return try await client.call(request) } catch {
-            guard error.code == .unimplemented else { throw error }
-            return nil
-        }
+        return try await client.call(request)
     }
 
     /// Returns what the filter of the job ends in. It is empty if the command has neither shown nor been given a preview.
@@ -26,11 +23,7 @@ extension BatchCommand.Start {
         {
             return ""
         }
-        guard let runs = try await selectRuns(client), !runs.selection.isEmpty else {
-            guard expect != nil else { return "" }
-            throw ClientFailure("No job was started, because --expect needs this release on all nodes.")
-                .adding("Finish the upgrade, or leave --expect out.")
-        }
+        guard let runs = try await selectRuns(client) else { return "" }
         guard expect ?? runs.digest == runs.digest else {
             throw ClientFailure(
                 "No job was started, because other runs match than in the preview. Their number is \(runs.count) now."

@@ -36,7 +36,8 @@ extension BatchCommand {
                 'retry-steps', 'complete-steps' and 'fail-steps' answer the paused steps of running workflows. Examples:
                   raftoral batch start repair -q "ExecutionStatus = 'Failed'" --dry-run
                   raftoral batch start cancel -q "WorkflowType = 'Import'" --reason old --yes
-                """)
+                """,
+            requiredFlags: ["reason"])
 
         @Argument(help: "What to do to each workflow.") var action: Action
         @Option("--query -q", help: "The runs that match this list filter.") var query: String = ""
@@ -177,7 +178,7 @@ extension BatchCommand {
             if action.answer != nil { try await showSkippedSteps(matching: try await filter(client), client) }
             let count: Int64
             let runs = try await selectRuns(client)
-            let code: String? = runs.flatMap { $0.count == 0 || $0.digest.isEmpty ? nil : $0.digest }
+            let code: String? = runs.flatMap { $0.count == 0 ? nil : $0.digest }
             if action.isRepair {
                 let plan = try await planRepair(client)
                 if options.output == .json {
@@ -187,11 +188,7 @@ extension BatchCommand {
                 }
                 count = Int64(clamping: plan.count)
             } else {
-                if let runs {
-                    count = Int64(clamping: runs.count)
-                } else {
-                    count = id.isEmpty ? try await matchCount(client) : Int64(Set(id).count)
-                }
+                count = runs.map { Int64(clamping: $0.count) } ?? Int64(Set(id).count)
                 let plan = try await planReset(client)
                 if options.output == .table { plan?.lines.forEach(Console.show) }
                 if dryRun, options.output == .json {
@@ -225,15 +222,10 @@ extension BatchCommand {
             let request = PlanBatchRepairRequest(
                 namespace: scope.name, query: try await filter(client), allowsRepeats: repair.allowRepeats,
                 decidesAgain: repair.decideAgain, steps: repair.step, ifAdvised: ifAdvised)
-            let answer = try await client.call(request)
-            try RepairFlags.requireCurrentRelease(answer.changes)
-            guard !ifAdvised || answer.plans.allSatisfy({ $0.advice != nil }) else {
-                throw ClientFailure("A node runs an older release, which gives no advice. Finish the upgrade first.")
-            }
-            return BatchPlanView(answer, request)
+            return BatchPlanView(try await client.call(request), request)
         }
 
-        /// Nil: the job is no reset, or the cluster has an earlier release, whose jobs reset without a verdict.
+        /// Nil: the job is no reset.
         private func planReset(_ client: ClusterClient) async throws(ClientFailure) -> BatchPlanView? {
             guard let resetTo = action.resetTo else { return nil }
             let ids = id.prefix(Self.previewedIDCountMax).map {
@@ -242,13 +234,7 @@ extension BatchCommand {
             let request = PlanBatchRepairRequest(
                 namespace: scope.name, query: id.isEmpty ? query : "WorkflowId IN (\(ids.joined(separator: ", ")))",
                 allowsRepeats: repair.allowRepeats, resetTo: resetTo)
-            do throws(ClientFailure) {
-                let answer = try await client.call(request)
-                return answer.judgesResets ? BatchPlanView(answer, request) : nil
-            } catch {
-                guard error.code == .unimplemented else { throw error }
-                return nil
-            }
+            return BatchPlanView(try await client.call(request), request)
         }
 
         /// Raftoral's own jobs take a filter, and no list of ids.
@@ -261,7 +247,7 @@ extension BatchCommand {
             return runs.isEmpty ? query : "RunId IN (\(runs.joined(separator: ", ")))"
         }
 
-        /// Returns nil for the jobs that Temporal's API lacks.
+        /// Returns nil for the jobs that start through Raftoral's own API.
         private func operation() throws(ClientFailure) -> Temporal.StartBatchOperationRequest.Operation? {
             let (identity, type) = ("raftoral", activityType ?? "")
             switch action {
@@ -271,9 +257,8 @@ extension BatchCommand {
             case .terminate: return .terminationOperation(.init(identity: identity))
             case .cancel: return .cancellationOperation(.init(identity: identity))
             case .delete: return .deletionOperation(.init(identity: identity))
-            case .resetToFirstTask: return .resetOperation(.init(resetType: .firstWorkflowTask, identity: identity))
-            case .resetToLastTask: return .resetOperation(.init(resetType: .lastWorkflowTask, identity: identity))
-            case .repair, .retry, .reset, .dismiss, .pauseActivities, .retrySteps, .completeSteps, .failSteps:
+            case .repair, .retry, .reset, .resetToFirstTask, .resetToLastTask, .dismiss, .pauseActivities, .retrySteps,
+                .completeSteps, .failSteps:
                 return nil
             case .unpauseActivities:
                 return .unpauseActivitiesOperation(
@@ -292,29 +277,6 @@ extension BatchCommand {
             case .signal:
                 return .signalOperation(.init(signal: signal, input: try arguments.payloads(), identity: identity))
             }
-        }
-
-        /// Counts what the job would act on, with a node of an earlier release.
-        private func matchCount(_ client: ClusterClient) async throws(ClientFailure) -> Int64 {
-            // First, so that a mistake is reported for the filter as it was typed.
-            let all = try await count(query, client)
-            switch action {
-            case .delete: return all
-            // A node of an earlier release finds no run with this name, and its jobs do reset them all.
-            case .resetToFirstTask, .resetToLastTask:
-                return max(0, all - (try await count("(\(query)) AND RaftoralHasSuccessor = true", client)))
-            default: return try await count("(\(query)) AND CloseTime IS NULL", client)
-            }
-        }
-
-        private func count(_ query: String, _ client: ClusterClient) async throws(ClientFailure) -> Int64 {
-            if activities {
-                return try await client.call(
-                    Temporal.CountActivityExecutionsRequest(namespace: scope.name, query: query)
-                ).count
-            }
-            return try await client.call(Temporal.CountWorkflowExecutionsRequest(namespace: scope.name, query: query))
-                .count
         }
     }
 }

@@ -21,7 +21,7 @@ struct SignInNode {
                 let seconds = address == addresses.last ? timeout : min(2, timeout)
                 return (address, try await client.call(GetSignInRequest(), at: address, timeout: seconds))
             } catch {
-                // A node of an earlier release refuses the method.
+                // A server without sign-in, such as Temporal's, refuses the method.
                 guard error.exit == .unavailable else { return (address, GetSignInResponse()) }
                 failure = error
             }

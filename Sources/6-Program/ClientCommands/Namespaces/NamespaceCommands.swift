@@ -135,7 +135,7 @@ package struct NamespaceCommand: NamedCommand {
             name: "update",
             summary: "Change the retention, the details, the quotas or the limits of a namespace.",
             details:
-                "Shortening the retention permanently deletes older ended runs. The command counts them and asks for confirmation. Without a terminal it only warns."
+                "Shortening the retention permanently deletes older ended runs. The command counts them, and asks for confirmation on a terminal."
         )
 
         @Include var options: ClientOptions
@@ -145,7 +145,7 @@ package struct NamespaceCommand: NamedCommand {
         var retention: TimeSpan?
         @Include var details: Details
         @Include(title: "Quotas and limits, for an admin of the whole cluster") var limits: NamespaceLimitOptions
-        @Flag("--yes -y", help: "Neither ask nor warn before a shorter retention deletes runs.") var yes = false
+        @Flag("--yes -y", help: "Do not ask before a shorter retention deletes runs.") var yes = false
 
         private var changesDetails: Bool {
             retention != nil || !details.description.isEmpty || !details.email.isEmpty || !details.pairs.isEmpty
@@ -190,13 +190,9 @@ package struct NamespaceCommand: NamedCommand {
             let count = await client.usage(request, "the number of expiring runs")?.expiringCount
             // A script that redirects any stream has nobody to answer.
             let isTerminal = [STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO].allSatisfy { isatty($0) != 0 }
-            guard count != 0, !yes else { return count }
+            guard count != 0, !yes, isTerminal, options.output == .table else { return count }
             let effect =
                 "A retention of \(retention) deletes \(count.map(endedRuns) ?? "all older runs") of namespace \(target.name) at once."
-            guard isTerminal, options.output == .table else {
-                Console.error("! \(effect) Give --yes to omit this warning.".escapingControls())
-                return count
-            }
             Console.show(effect)
             guard Console.asks("to delete them") else {
                 throw ClientFailure("namespace \(target.name) is unchanged: answer yes, or give --yes")
@@ -265,7 +261,7 @@ extension ClusterClient {
         if !limits.values.isEmpty { try await write(SetNamespaceLimitsRequest(namespace: name, limits: limits.values)) }
     }
 
-    /// Nodes of earlier releases lack the call, and some roles may not make it. The rest of the command works without it.
+    /// Some roles may not make the call. The rest of the command works without it.
     fileprivate func usage(_ request: GetNamespaceUsageRequest, _ subject: String) async -> GetNamespaceUsageResponse? {
         do { return try await call(request) } catch {
             Console.error("! \(subject) is not known: \(error.text.prefix { $0 != "\n" })".escapingControls())

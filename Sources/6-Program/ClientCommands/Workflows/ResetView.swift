@@ -14,13 +14,6 @@ struct RepairFlags: ArgumentGroup {
     @Option(
         help: "Also retry the failed steps with this name or event id, and keep the steps after them. May be repeated.")
     var step: [String] = []
-
-    /// A node of release 0.4.0 lists no changes. It would ignore these flags, and repeat steps without asking.
-    static func requireCurrentRelease(_ changes: [RepairChange]) throws(ClientFailure) {
-        guard changes.isEmpty else { return }
-        throw ClientFailure(
-            "The node runs an older release, whose repairs can repeat steps. Upgrade the cluster first.")
-    }
 }
 
 extension RepairPlan {
@@ -45,9 +38,7 @@ struct ResetView: Encodable {
         (keptStepCount, risks, warnings) = (plan.keptStepCount, plan.risks, plan.warnings)
         needsRepeats = plan.needsRepeats
         repeatedSteps = plan.repeatedSteps.map(RepeatedStepView.init)
-        // A node of release 0.4.0 lists only the steps.
-        let known = [RepairChange(effect: "retried", title: "Runs again", items: plan.repeatedSteps)]
-        changes = (plan.changes.isEmpty ? known : plan.changes).map(ChangeView.init)
+        changes = plan.changes.map(ChangeView.init)
         obstacle = plan.obstacle.isEmpty ? nil : plan.obstacle
     }
 

@@ -44,7 +44,7 @@ struct PriorityOptions: ArgumentGroup {
 
     var isGiven: Bool { !paths.isEmpty }
 
-    /// The given fields, as an update mask names them from protocol level 8.
+    /// The given fields, as an update mask names them.
     var paths: [String] {
         let fields: [(name: String, isGiven: Bool)] = [
             ("priority_key", priority != nil), ("fairness_key", fairnessKey != nil),

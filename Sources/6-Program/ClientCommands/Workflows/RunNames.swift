@@ -8,7 +8,7 @@ import RaftoralTemporalMessages
 /// The two ids of a run. Text shows the UUID, as the SDKs and the web UI do. JSON has both.
 struct RunNames: CustomStringConvertible {
     let id: RunID
-    /// Empty from a node of release 0.3.0.
+    /// Empty if the run could not be described, or still waits for its conversion.
     let uuid: String
 
     var description: String { uuid.isEmpty ? id.description : uuid }
@@ -35,12 +35,7 @@ extension ClusterClient {
             }
             request.runUUID = run
         }
-        let answer = try await call(request)
-        // Such a node has ignored the UUID, and described the newest run.
-        guard request.runUUID.isEmpty || !answer.summary.runUUID.isEmpty else {
-            throw ClientFailure("the node is too old to find a run by its UUID: give the short id, such as 1-4711")
-        }
-        return answer
+        return try await call(request)
     }
 
     /// The given run, or the newest one by its own id: the repetition of a call must not hit a newer run.
@@ -58,7 +53,7 @@ extension ClusterClient {
         }
     }
 
-    /// The form that nodes of all releases obey. Nil: no run is given.
+    /// Nil: no run is given.
     func shortID(_ run: String?, of workflow: String, in namespace: String) async throws(ClientFailure) -> RunID? {
         guard let run else { return nil }
         if let id = RunID(run) { return id }
@@ -75,8 +70,9 @@ extension ClusterClient {
         guard let run else { return .init(workflowID: workflow) }
         if UUID(uuidString: run) != nil { return .init(workflowID: workflow, runID: run.lowercased()) }
         let uuid = try await describe(run, of: workflow, in: namespace).summary.runUUID
+        // An empty id would stand for the newest run.
         guard !uuid.isEmpty else {
-            throw ClientFailure("the node is too old to take a short run id here: give the UUID")
+            throw ClientFailure("the cluster has not converted run \(run) yet: try again", .unavailable)
         }
         return .init(workflowID: workflow, runID: uuid)
     }

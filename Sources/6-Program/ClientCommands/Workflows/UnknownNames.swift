@@ -2,7 +2,7 @@ import RaftoralBase
 import RaftoralMessages
 
 extension ClusterClient {
-    /// A filter with a misspelt name is valid, and its answer is misleading. A node of an earlier release cannot tell.
+    /// A filter with a misspelt name is valid, and its answer is misleading. Some roles may not ask.
     func warnOfUnknownNames(in query: String, of kind: ListedKind = .workflows, _ namespace: String) async {
         guard !query.isEmpty,
             let answer = try? await call(CheckFilterRequest(namespace: namespace, query: query, kind: kind))

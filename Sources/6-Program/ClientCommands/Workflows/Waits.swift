@@ -41,7 +41,7 @@ struct WaitView: Encodable {
 }
 
 extension ClusterClient {
-    /// None if the node runs an earlier release, or the caller's role is for another service.
+    /// None if the node cannot tell now, or the caller's role is for another service.
     func waits(of runs: [WorkflowSummary], in namespace: String) async -> Waits {
         await waits(ofRuns: runs.filter { !$0.status.isEnded }.map(\.runID.description), in: namespace)
     }

@@ -17,7 +17,7 @@ extension WorkflowCommands {
             let summary = answer.summary
             let waits = await client.waits(of: [summary], in: target.namespace)
             let failure = await client.failures(of: [summary], in: target.namespace).values.first
-            // An older node may not give these details, and the rest is useful without them.
+            // Some roles may not ask for these details, and the rest is useful without them.
             let run = Temporal.WorkflowExecution(workflowID: target.id, runID: summary.runUUID)
             let details = run.runID.isEmpty ? nil : try? await client.details(of: run, in: target.scope)
             let activities = (details?.pendingActivities ?? []).map(PendingActivityView.init)
@@ -120,7 +120,7 @@ extension WorkflowCommands {
             if !failure.dismissal.isEmpty { Console.show("dismissed: \(failure.dismissal)") }
         }
 
-        /// Nil: the node cannot tell now, or runs an earlier release.
+        /// Nil: the node cannot tell now, or the caller's role may not ask.
         private func advice(onFailureOf run: Temporal.WorkflowExecution, _ client: ClusterClient) async -> String? {
             let request = PlanRepairRequest(namespace: target.namespace, workflowID: target.id, run: run.runID)
             let start = shellCommand("workflow start" + typedConnectionFlags(), in: target.scope.name)

@@ -18,7 +18,7 @@ extension WorkflowCommands {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let requestID = requestID.isEmpty ? UUID().uuidString : requestID
-            // Raftoral's own call takes one argument, and nodes of all releases serve it.
+            // Raftoral's own call takes only one argument.
             if arguments.count > 1 {
                 try await client.refuseSwift(target, "its signals take one argument")
                 try await client.write(

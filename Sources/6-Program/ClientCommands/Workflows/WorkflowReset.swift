@@ -80,9 +80,7 @@ extension WorkflowCommands {
                 eventID: event ?? 0, decidesAgain: repair.decideAgain, steps: repair.step,
                 dropsSignals: noReapply.contains(.signals), dropsUpdates: noReapply.contains(.updates))
             if to != .failedStep { request.eventID = try await findTask(of: run, client) }
-            let plan = try await client.call(request)
-            if isRepair, plan.obstacle.isEmpty { try RepairFlags.requireCurrentRelease(plan.changes) }
-            return plan
+            return try await client.call(request)
         }
 
         /// Returns the event that ends the first or last completed workflow task, or else the first task that is scheduled.

@@ -28,8 +28,8 @@ final class Candidate {
     /// The newest one that the standby has given.
     private(set) var report: StandbyReport?
     private(set) var record: StandbyRecord?
-    /// How far its clock is ahead of this machine's. Nil for a standby of release 0.5.0, which does not say.
-    private(set) var clockLeadMilliseconds: Int64? = 0
+    /// How far its clock is ahead of this machine's.
+    private(set) var clockLeadMilliseconds: Int64 = 0
     private(set) var sync = SyncProbe.Reading.unknown
     private let environment: Environment
     /// Set if no standby runs on the directory, so that this command measures its disk.
@@ -107,8 +107,7 @@ final class Candidate {
         guard let answer = try? DescribeStandbyResponse(decoding: bytes), let report = StandbyReport(answer) else {
             throw ClientFailure("The response from \(address) cannot be read. Promote with the standby's release.")
         }
-        clockLeadMilliseconds =
-            answer.clockMilliseconds > 0 ? answer.clockMilliseconds - environment.clock.wallMilliseconds : nil
+        clockLeadMilliseconds = answer.clockMilliseconds &- environment.clock.wallMilliseconds
         try take(report)
     }
 

@@ -20,7 +20,7 @@ enum SwitchPreview {
     /// - Parameter lead: how far the group's time is ahead of this machine's clock, in milliseconds.
     static func requireSameTime(of group: GroupID, lead: Int64, at candidates: [Candidate]) throws(ClientFailure) {
         for candidate in candidates where candidate.record?.group == group {
-            let difference = (candidate.clockLeadMilliseconds ?? lead) &- lead
+            let difference = candidate.clockLeadMilliseconds &- lead
             guard difference.magnitude > switchClockDifferenceMillisecondsMax else { continue }
             throw ClientFailure(
                 "The clock of \(candidate.address) is \(difference.magnitude / 1_000) s \(difference > 0 ? "ahead of" : "behind") "
@@ -35,10 +35,8 @@ enum SwitchPreview {
     }
 
     /// Prints the expected pause, and returns whether it exceeds the limit.
-    /// - Parameters:
-    ///   - request: how long one request to the archive has taken.
-    ///   - fence: how long the standbys will wait for the old leases.
-    static func showPause(of candidates: [Candidate], request: Nanoseconds, fence: Nanoseconds) -> Bool {
+    /// - Parameter request: how long one request to the archive has taken.
+    static func showPause(of candidates: [Candidate], request: Nanoseconds) -> Bool {
         let groups = Dictionary(grouping: candidates, by: \.record?.group).values
         // A group serves as soon as a majority of its nodes does.
         let sync = groups.map { $0.map(\.sync.time).sorted()[$0.count / 2] }.max() ?? 0
@@ -50,7 +48,6 @@ enum SwitchPreview {
                 requestCountPerGroup * UInt64(groups.count) * request,
                 "the archive: a request takes \(request / .milliseconds(1)) ms. Check the bucket and the network"
             ),
-            (fence, "the old nodes' leases. Upgrade those nodes first"),
         ]
         let total: Nanoseconds = causes.reduce(Nanoseconds.seconds(2)) { $0 + $1.time }
         let seconds = total / Nanoseconds.seconds(1)

@@ -171,9 +171,9 @@ final class Takeover {
             let status: ClusterStatusResponse
             do { status = try await old.status() } catch { throw failure(error, at: old.target, "the old cluster") }
             try require(status, of: chain)
-            if milliseconds > 0, try await awaitSilentLeases(old, chain, milliseconds: milliseconds) {
-                milliseconds = 0
-            }
+            if milliseconds > 0 { try await awaitSilentLeases(old, chain, milliseconds: milliseconds) }
+            // The old nodes confirm their stop instead.
+            milliseconds = 0
             // A cluster whose uploads fail would be stopped, and could have no successor.
             let parts = try await parts(of: chain)
             for part in parts {
@@ -184,7 +184,7 @@ final class Takeover {
                 }
                 try await awaitArchive(part, reaching: answer.index)
             }
-            try await previewPause(chain, fence: .milliseconds(milliseconds))
+            try await previewPause(chain)
             try await awaitStandbys(reaching: try await promotion(of: chain).check(nil).indexes)
             // Credentials that may only read must show before the cluster stops.
             do { if !command.check { try await StoreProbe.run(store, id: .random(in: .min ... .max)) } } catch {
@@ -197,7 +197,7 @@ final class Takeover {
         return milliseconds
     }
 
-    private func previewPause(_ chain: ArchiveChain, fence: Nanoseconds) async throws {
+    private func previewPause(_ chain: ArchiveChain) async throws {
         try await wait {
             try await refresh()
             return candidates.first { $0.sync == .pending }.map { "\($0.address) measures its disk" }
@@ -205,7 +205,7 @@ final class Takeover {
         let clock = environment.clock
         let start = clock.now
         _ = try await chain.floor()
-        let isLong = SwitchPreview.showPause(of: candidates, request: clock.now - start, fence: fence)
+        let isLong = SwitchPreview.showPause(of: candidates, request: clock.now - start)
         guard isLong, !command.check else { return }
         let seconds = SwitchPreview.switchCancelSecondsMin
         Console.error("  • The old cluster still serves. To cancel the switch, press Ctrl+C within \(seconds) s.")
@@ -213,15 +213,10 @@ final class Takeover {
     }
 
     /// A node that does not answer could not confirm the stop. Its lease runs out here, while the others still serve.
-    /// Returns false if the cluster cannot tell.
-    private func awaitSilentLeases(_ old: NodeClient, _ chain: ArchiveChain, milliseconds: UInt64) async throws -> Bool
-    {
-        var knowsLeases = true
+    private func awaitSilentLeases(_ old: NodeClient, _ chain: ArchiveChain, milliseconds: UInt64) async throws {
         let chains = try await parts(of: chain).map(\.chain)
         try await wait(extra: .milliseconds(milliseconds)) {
-            let silent = try await unconfirmedNodes(old, chains)
-            knowsLeases = silent != nil
-            guard let first = silent?.first else { return nil }
+            guard let first = try await unconfirmedNodes(old, chains).first else { return nil }
             let text =
                 "node \(first) does not answer, so the stop waits up to \(milliseconds / 1_000) s for its lease. The cluster keeps serving"
             if command.check { Console.error("! \(text).") }
@@ -230,18 +225,14 @@ final class Takeover {
             await completed { done in _ = environment.clock.schedule(after: .seconds(1)) { done(()) } }
             return text
         }
-        if !knowsLeases {
-            Console.error("! The old nodes cannot confirm their stop before they are upgraded. \(Self.lossByWaiting)")
-        }
-        return knowsLeases
     }
 
     private static let lossByWaiting = "Workers may give up reporting results while the standbys wait for the leases."
 
-    private func unconfirmedNodes(_ old: NodeClient, _ chains: [ArchiveChain]) async throws -> [NodeID]? {
+    private func unconfirmedNodes(_ old: NodeClient, _ chains: [ArchiveChain]) async throws -> [NodeID] {
         var answers: [StopClusterResponse] = []
         for chain in chains { answers.append(try await stop(old, chain, onlyChecks: true)) }
-        return answers.allSatisfy(\.knowsLeases) ? answers.unconfirmedNodeIDs : nil
+        return answers.unconfirmedNodeIDs
     }
 
     private func awaitConfirmations(_ old: NodeClient, _ chains: [ArchiveChain]) async -> Bool {
@@ -252,6 +243,7 @@ final class Takeover {
             answers = []
             // Unlike a check, this is answered only by a node that has the stop entry.
             for chain in chains { if let answer = try? await stop(old, chain) { answers.append(answer) } }
+            // A node that runs without its archive lists no lease, which confirms nothing.
             guard answers.allSatisfy(\.knowsLeases) else { return false }
             if answers.count == chains.count, answers.unconfirmedNodeIDs.isEmpty { return true }
             await completed { done in _ = clock.schedule(after: PromotionWait.promotionPollInterval) { done(()) } }

@@ -3,7 +3,7 @@ import RaftoralProtoJSON
 
 /// What the first and the last line of an export say. Each has one member, so tools that sort members keep it recognizable.
 struct ExportManifest: Sendable {
-    /// Format 2 adds objects. An export without them has format 1, which earlier releases read.
+    /// Format 2 adds objects. An export without them has format 1.
     static let format = 2
     /// The lines of an export that is a folder, and the folder of its histories.
     static let indexName = "export.jsonl"

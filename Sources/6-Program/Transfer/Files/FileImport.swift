@@ -199,7 +199,7 @@ package final class FileImport {
         seenCount += report.running + report.ended + report.held
     }
 
-    /// An earlier release would take calls for ordinary workflows. A check may precede the creation of the namespace.
+    /// A namespace without objects would take calls for ordinary workflows. A check may precede the creation of the namespace.
     private func requireObjects() async throws {
         guard !takesObjects else { return }
         let request = ExportRunsRequest(namespace: target.namespace, scope: .held, listsClasses: true)

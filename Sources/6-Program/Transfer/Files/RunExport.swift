@@ -323,8 +323,8 @@ package final class RunExport {
             let request = DismissFailureRequest(
                 namespace: cluster.namespace, workflowID: run.workflowID, runUUID: run.runID,
                 reason: ResetPart.movedDismissal)
-            // The run was reset or has expired, or the cluster is of an earlier release.
-            return try await cluster.call(request, tolerating: [.failedPrecondition, .notFound, .unimplemented])
+            // The run was reset or has expired.
+            return try await cluster.call(request, tolerating: [.failedPrecondition, .notFound])
         }
     }
 

@@ -85,7 +85,7 @@ package final class ImportTarget: NamespaceClient {
         return record
     }
 
-    /// Raises the revision of the gate, which makes the holds that are under way void. Below protocol level 9 it does nothing.
+    /// Raises the revision of the gate, which makes the holds that are under way void. Without the namespace it does nothing.
     package func setGate(_ edit: (inout NamespaceGate) -> Void) async throws {
         try await change { () -> SetGateRequest? in
             guard var gate = record.gate else { return nil }

@@ -2,7 +2,7 @@ import RaftoralBase
 import RaftoralMessages
 
 /// What a node knows of its cluster, as JSON: of `cluster status --output json` and of `/debug/state`.
-public struct ClusterView: Encodable {
+package struct ClusterView: Encodable {
     struct Member: Encodable {
         var nodeID: UInt64
         var address: String
@@ -49,7 +49,7 @@ public struct ClusterView: Encodable {
     var members: [Member]
     var groups: [Group]
 
-    public init(_ status: ClusterStatusResponse) {
+    package init(_ status: ClusterStatusResponse) {
         nodeID = status.nodeID.rawValue
         clusterID = status.clusterID
         address = status.address

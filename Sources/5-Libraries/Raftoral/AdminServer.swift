@@ -12,25 +12,25 @@ import RaftoralTransport
 ///
 /// It can listen before there is a node, so that whoever watches the process sees that it starts. It asks for no
 /// credentials: bind it to an address that only operators reach.
-public final class AdminServer {
+package final class AdminServer {
     /// Where it listens; the port is the one that was taken when 0 was asked for.
-    public var address: HostPort { listener.address }
+    package var address: HostPort { listener.address }
     /// Nil while it starts.
-    public var node: Node?
+    package var node: Node?
     var standby: Standby?
     let standbyProblems = NodeProblems()
 
     private let loop: EventLoop
     private let listener: AdminListener
 
-    public init(on loop: EventLoop, address: HostPort, limits: AdminLimits = AdminLimits()) throws(NetworkError) {
+    package init(on loop: EventLoop, address: HostPort, limits: AdminLimits = AdminLimits()) throws(NetworkError) {
         self.loop = loop
         listener = try AdminListener(
             address: address, limits: limits, network: loop.adminNetwork, clock: loop.clock, turns: loop.turns)
         listener.page = { [weak self] in self?.answer($0) }
     }
 
-    public func close() { listener.close() }
+    package func close() { listener.close() }
 
     private func answer(_ path: String) -> HTTPResponse {
         switch path {

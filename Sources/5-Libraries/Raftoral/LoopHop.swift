@@ -3,13 +3,13 @@ import RaftoralReactor
 import RaftoralTransport
 
 /// Why a loop did not do what it was asked for. It may have begun.
-public enum LoopFailure: Error, Equatable, Sendable, CustomStringConvertible {
+package enum LoopFailure: Error, Equatable, Sendable, CustomStringConvertible {
     /// The loop was closed, or stopped and not run again.
     case ended
     /// The calling task was cancelled while the loop did not run.
     case cancelled
 
-    public var description: String {
+    package var description: String {
         switch self {
         case .ended: "the event loop has ended: shut down what runs on it before stopping it"
         case .cancelled: "the caller was cancelled before the event loop ran"

@@ -7,10 +7,10 @@ import RaftoralTelemetry
 import RaftoralTransport
 
 /// The security of one process: the files, what they hold now, and looking for changes. Confined to its loop.
-public final class Security {
+package final class Security {
     /// What a node is to be started with.
-    public private(set) var environment: Environment
-    public let access: AccessControl?
+    package private(set) var environment: Environment
+    package let access: AccessControl?
     private var keys: [KeySupply] = []
 
     private let files: SecurityFiles
@@ -27,11 +27,11 @@ public final class Security {
     private var mustLookAgain = false
 
     /// How often a node looks for changes of its certificates, tokens and access rules.
-    public static let reloadInterval = Nanoseconds.seconds(5)
+    package static let reloadInterval = Nanoseconds.seconds(5)
 
     /// Reads the files, from a disk of their own when the node's is not the system's; `environment` become those with TLS and the node's credentials.
     @_disfavoredOverload
-    public init(
+    package init(
         _ files: SecurityFiles, environment: Environment, files disk: any Disk, limits: Limits,
         metrics: MetricsRegistry, log logger: RaftoralLogger
     ) throws(SecurityFailure) {
@@ -67,7 +67,7 @@ public final class Security {
         if !files.isEmpty { lookLater() }
     }
 
-    public func close() {
+    package func close() {
         timer?.cancel()
         for supply in keys { supply.close() }
     }
@@ -94,7 +94,7 @@ public final class Security {
     }
 
     /// Warns, once, of an address that others reach when nothing protects it.
-    public func warnIfOpen(_ address: HostPort) {
+    package func warnIfOpen(_ address: HostPort) {
         guard let text = files.warning(aboutServing: address) else { return }
         logger(.warning, text, ["address": "\(address)"])
     }
@@ -147,7 +147,7 @@ public final class Security {
     }
 
     /// Looks at the files now, as on SIGHUP. What cannot be used is logged and changes nothing.
-    public func tick() {
+    package func tick() {
         guard !isLooking else {
             mustLookAgain = true
             return

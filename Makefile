@@ -99,9 +99,9 @@ simulate: deps ## simulate clusters with faults: COUNT seeds from SEED (default:
 	@$(if $(PROGRAMS),,$(SIMULATOR_BUILD) --product raftoral-sim)
 	@$(SIMULATOR) $(or $(SIMULATE_$(MEASURE)),$(error MEASURE is speed, calls or scale))
 
-# Bash has its own variable SECONDS.
 stress: deps ## one long test of real nodes under faults or load: NAME=kills; without NAME, the list
-	@BUILT=$(BUILT) DURATION=$(SECONDS) scripts/testing/stress.sh $(NAME)
+	@$(foreach size,ROUNDS KILLS ORDERS TRANSFERS RUNS POLLS POINTS SECONDS,$(if $($(size)),$(error Use SCALE=FACTOR instead of $(size))))
+	@BUILT=$(BUILT) scripts/testing/stress.sh $(NAME)
 
 sanitize: deps ## the Swift tests under a sanitizer: KIND=address (default) or KIND=thread
 	@scripts/testing/sanitize.sh $(or $(KIND),address) $(TARGETS)
@@ -130,26 +130,3 @@ public-api: ## write the lists of public declarations of Swift and the SDKs, doc
 reference: deps ## the reference of the Swift API, as web pages in .build/reference
 	@$(if $(PROGRAMS),,scripts/swift-build.sh --target Raftoral)
 	@scripts/generators/reference.sh $(or $(PROGRAMS),.build/debug) .build/reference
-
-# The targets of releases 0.1.0 to 0.4.0
-
-STRESS_TESTS = crash kills churn kills-temporal kills-deploy kills-orders kills-import import-scenarios everything polls-temporal
-.PHONY: $(STRESS_TESTS) storm program simulate-speed simulate-scale test-asan test-tsan test-raft-conformance deps-bench
-
-$(STRESS_TESTS):
-	@$(MAKE) stress NAME=$@
-storm: churn
-program: build
-bench-%:
-	@$(MAKE) bench NAME=$*
-simulate-speed simulate-scale: simulate-%:
-	@$(MAKE) simulate MEASURE=$*
-test-asan:
-	@$(MAKE) sanitize KIND=address
-test-tsan:
-	@$(MAKE) sanitize KIND=thread
-test-raft-conformance:
-	@$(MAKE) build CONFIGURATION=debug PRODUCT=raft-conformance
-	@scripts/testing/conformance.sh $(or $(PROGRAMS),.build/debug)/raft-conformance
-deps-bench:
-	@Benchmarks/transport/build-peers.sh

@@ -15,7 +15,7 @@ import XCTest
 /// A whole node on a disk that fails, loses power or flips bits at every point of a scenario that goes through its start,
 /// writes, batches for its state store, truncation of its log, its end and its restart.
 ///
-/// The same few points each time; all of them with `make crash`: see `CrashPoints`.
+/// The same few points each time; all of them with `make stress NAME=crash`: see `CrashPoints`.
 final class NodeCrashTests: XCTestCase {
     // MARK: - Operations that fail
 

@@ -197,7 +197,8 @@ final class StateStoreTests: XCTestCase {
         let file = try XCTUnwrap(disk.contents(path))
         XCTAssertEqual(file.count % 4096, 0)
         var refused = 0
-        // A prime number of bytes between them, so that all places within a page have their turn; all bytes with `make crash`.
+        // A prime number of bytes between them, so that all places within a page have their turn.
+        // `make stress NAME=crash` flips all bytes.
         let step = ProcessInfo.processInfo.environment["RAFTORAL_CRASH"] == "all" ? 1 : 37
         for offset in stride(from: 0, to: file.count, by: step) {
             let flipped = disk.copy()

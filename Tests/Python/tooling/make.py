@@ -6,17 +6,6 @@ import subprocess
 
 from support.reference_data import REPOSITORY
 
-# The targets of releases 0.1.0 to 0.4.0.
-RELEASED_TARGETS = {
-    "bench-archive", "bench-chart", "bench-cluster", "bench-copies", "bench-durability", "bench-growth", "bench-import",
-    "bench-large-calls", "bench-peers", "bench-raft", "bench-scale", "bench-soak", "bench-tenants", "bench-wire",
-    "bench-workers", "bench-workflows", "build", "certs", "check", "churn", "clean", "cluster", "cluster-stop", "crash", "deps",
-    "deps-bench", "dist", "everything", "failover", "format", "fuzz", "help", "import-scenarios", "kills", "kills-deploy",
-    "kills-import", "kills-orders", "kills-temporal", "packages", "polls-temporal", "program", "proto", "public-api", "quick",
-    "reference", "release-check", "simulate", "simulate-scale", "simulate-speed", "storm", "test", "test-asan",
-    "test-raft-conformance", "test-tsan", "versions",
-}  # fmt: skip
-
 
 def names_in(target):
     """The values of NAME that `make bench` or `make stress` accepts."""

@@ -3,9 +3,10 @@
 #   operations  each operation of a disk failing, four ways, under a whole node
 #   bytes       each byte of a state store flipped, and under a whole node each byte of its directory: an hour on 2 cores
 #   log         long random histories of the log alone
-#   kills       200 times kill -9 on one node and on three; RAFTORAL_KILL_ROUNDS=N for another number
-#   churn       nodes added, removed, replaced, moved, killed under load; RAFTORAL_CHURN_ROUNDS=N changes, RAFTORAL_CHURN_SEED=S
+#   kills       200 times kill -9 on one node and on three
+#   churn       nodes added, removed, replaced, moved, killed under load, 50 times
 # PROGRAMS=FOLDER takes the tests and programs that are built there.
+# SCALE=0.1 multiplies the kills and the churn, and SEED=S repeats them.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -31,16 +32,10 @@ log() { STORAGE_ROUNDS=4000 "$bin/raftoralPackageTests.xctest" StorageTests.LogC
 pytest() { # FILE
     local python
     python=$(scripts/venv.sh)
-    RAFTORAL="$bin/raftoral" "$python" -m pytest -q "Tests/Python/$1"
+    RAFTORAL="$bin/raftoral" "$python" -m pytest -q --full ${SCALE:+"--scale=$SCALE"} ${SEED:+"--seed=$SEED"} "Tests/Python/$1"
 }
-kills() {
-    export RAFTORAL_KILL_ROUNDS=${RAFTORAL_KILL_ROUNDS:-200}
-    pytest faults/test_kill_nine.py
-}
-churn() {
-    export RAFTORAL_CHURN_ROUNDS=${RAFTORAL_CHURN_ROUNDS:-50}
-    pytest faults/test_membership_churn.py
-}
+kills() { pytest faults/test_kill_nine.py; }
+churn() { pytest faults/test_membership_churn.py; }
 
 parts=("$@")
 [ $# -gt 0 ] || parts=(operations bytes log kills)

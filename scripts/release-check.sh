@@ -10,8 +10,8 @@ cd "$(dirname "$0")/.." || exit
 . scripts/testing/parts.sh
 # Variables of the `make` that runs this are not for those that it runs.
 unset MAKEFLAGS MAKEOVERRIDES MFLAGS PARTS
-# To the part `examples`, PREVIOUS is a commit.
-[ ! -f "${PREVIOUS:-}" ] || export RAFTORAL_PREVIOUS=$PREVIOUS PREVIOUS=
+# These would make a part smaller than a release needs.
+unset SCALE SCENARIOS ROWS FLAGS MINUTES
 # With this flag pytest prints why it has skipped a test.
 export PYTEST_ADDOPTS="${PYTEST_ADDOPTS:-} -rfEs"
 program=${PROGRAMS:-.build/release}/raftoral
@@ -46,7 +46,7 @@ cluster() { make cluster && make failover && make cluster-stop; }
 upgrade() { PYTEST_ADDOPTS+=" -k '$1'" scripts/testing/versions.sh ${PROGRAMS:+"$program"}; }
 versions() { upgrade 'not test_a_migration'; }
 # Release 0.2.0 is the last one whose state store is migrated run by run.
-migration() { PREVIOUS=343bc61 RAFTORAL_PREVIOUS=${MIGRATE_FROM:-} upgrade 'migration or killed'; }
+migration() { PREVIOUS=${MIGRATE_FROM:-343bc61} upgrade 'migration or killed'; }
 adapters() { scripts/adapters/check.sh; }
 examples() { scripts/adapters/old-examples.sh; }
 simulate() { make simulate COUNT="${COUNT:-1000}" && make simulate MEASURE=speed && make simulate MEASURE=scale; }
@@ -60,11 +60,10 @@ fuzz() {
 models() { scripts/deps.sh spin gcc && scripts/check-models.sh; }
 kills() { make stress NAME=crash; }
 churn() { make stress NAME=churn; }
-objects() { make stress NAME=objects && make bench NAME=objects SDK=0.5.0; }
-cold() { RAFTORAL_COLD_RUNS=10000 RAFTORAL_COLD_RATE=200 pytest -s Tests/Python/backups/test_cold_storage.py -k away; }
+objects() { make stress NAME=objects && make bench NAME=objects SDK=0.6.0; }
+cold() { pytest --full -s Tests/Python/backups/test_cold_storage.py -k away; }
 equal() {
-    make simulate COUNT="${COUNT:-1000}" EQUAL=1 &&
-        RAFTORAL_EQUAL_STARTS=100 RAFTORAL_EQUAL_LOSSES=10 pytest Tests/Python/membership/test_equal_nodes.py
+    make simulate COUNT="${COUNT:-1000}" EQUAL=1 && pytest --full Tests/Python/membership/test_equal_nodes.py
 }
 temporal() {
     make stress NAME=kills-temporal && make stress NAME=kills-deploy && make stress NAME=polls-temporal &&
@@ -83,17 +82,16 @@ promotion() { make stress NAME=everything PROMOTE=1; }
 splits() {
     make simulate COUNT="${COUNT:-1000}" SHARDS=1 && make stress NAME=everything SPLITS=1 && make bench NAME=scale &&
         make bench NAME=signals &&
-        RAFTORAL_SPREAD=1 pytest Tests/Python/temporal_api/test_temporal_{scenarios,features}.py
+        pytest --with=spread Tests/Python/temporal_api/test_temporal_{scenarios,features}.py
 }
 failover() { needs_root && scripts/deps.sh haproxy iproute2 nftables && make build && python -m faults.one_bad_node; }
 needs_sandbox() { scripts/testing/sandbox.sh "$1" true || exit; }
-# Runs a file of Tests/Python/deployments in a new sandbox, which stays for a look at its logs.
+# Runs a file of Tests/Python/deployments in a new sandbox, which stays for a look at its logs. The part has set `debian`.
 in_sandbox() { # NAME [FLAGS OF sandbox.sh…]
-    local variables
-    mapfile -t variables < <(env | grep -E '^(RAFTORAL_DEBIAN|PYTEST_ADDOPTS)')
     rm -rf --one-file-system ".build/sandboxes/$1"
-    scripts/testing/sandbox.sh "${@:2}" "$1" env "${variables[@]}" \
-        python -B -m pytest -vx -p no:cacheprovider "$PWD/Tests/Python/deployments/$1_check.py"
+    scripts/testing/sandbox.sh "${@:2}" "$1" env "PYTEST_ADDOPTS=$PYTEST_ADDOPTS" \
+        python -B -m pytest -vx -p no:cacheprovider "$PWD/Tests/Python/deployments/$1_check.py" \
+        "--with=debian=$debian" ${debian_for_swift:+"--with=debian-for-swift=$debian_for_swift"}
 }
 prepare_scenario() { # NAME [PROGRAM:CONDA-PACKAGE…]
     local tool
@@ -103,9 +101,9 @@ prepare_scenario() { # NAME [PROGRAM:CONDA-PACKAGE…]
             not_run "it needs micromamba, for ${tool#*:} from conda-forge"
     done
     [ -n "${PROGRAMS:-}" ] || make dist || return
-    export RAFTORAL=${PROGRAMS:-.build/dist}/raftoral RAFTORAL_DEBIAN
+    export RAFTORAL=${PROGRAMS:-.build/dist}/raftoral
     ! further_libraries "$RAFTORAL" || not_run "it needs the program of 'make dist', but $RAFTORAL needs further libraries"
-    RAFTORAL_DEBIAN=$(scripts/packaging/debian-tree.sh systemd dbus procps adduser tzdata libcurl4 ca-certificates)
+    debian=$(scripts/packaging/debian-tree.sh systemd dbus procps adduser tzdata libcurl4 ca-certificates)
 }
 compose() { prepare_scenario compose docker-compose:docker-compose coredns:coredns && in_sandbox compose; }
 guide() { prepare_scenario guide docker-compose:docker-compose coredns:coredns && in_sandbox guide; }
@@ -116,9 +114,8 @@ kubernetes() {
 }
 image() {
     needs_sandbox image
-    export RAFTORAL_DEBIAN RAFTORAL_DEBIAN_FOR_SWIFT
-    RAFTORAL_DEBIAN=$(scripts/packaging/debian-tree.sh) &&
-        RAFTORAL_DEBIAN_FOR_SWIFT=$(scripts/packaging/debian-tree.sh binutils gcc git libc6-dev libcurl4 libedit2 libncurses6 \
+    debian=$(scripts/packaging/debian-tree.sh) &&
+        debian_for_swift=$(scripts/packaging/debian-tree.sh binutils gcc git libc6-dev libcurl4 libedit2 libncurses6 \
             libsqlite3-0 libstdc++-12-dev libuuid1 libxml2) &&
         in_sandbox image --online
 }
@@ -131,37 +128,35 @@ ui() {
 }
 seaweedfs() {
     local weed
-    weed=${RAFTORAL_SEAWEEDFS:-$(scripts/testing/conda-tool.sh weed seaweedfs=4.18)} ||
-        not_run "SeaweedFS is missing: install micromamba, or set RAFTORAL_SEAWEEDFS to the absolute path of weed"
-    RAFTORAL_SEAWEEDFS=$weed pytest Tests/Python/backups/test_archive_s3.py
+    weed=$(scripts/testing/conda-tool.sh weed seaweedfs=4.18) || not_run "it needs weed on the PATH, or micromamba for SeaweedFS"
+    pytest Tests/Python/backups/test_archive_s3.py "--with=seaweedfs=$weed"
 }
 jwt() {
     local worker
     worker=$(scripts/testing/go-worker.sh) || return
-    [ -z "$worker" ] || export RAFTORAL_GO_WORKER=$worker
-    pytest Tests/Python/access/test_jwt_workers.py
+    pytest Tests/Python/access/test_jwt_workers.py ${worker:+"--with=go-worker=$worker"}
 }
-login() { scripts/deps.sh chromium nginx && RAFTORAL_SIGN_IN=1 pytest Tests/Python/{access/test_login,web_ui/test_page_sign_in}.py; }
-cutover() { RAFTORAL_EVERY_CALL=1 pytest Tests/Python/migration/test_import.py -k killed; }
-bounds() { RAFTORAL_BOUNDS=1 pytest Tests/Python/tenants/test_namespace_limits.py; }
-repairs() { RAFTORAL_REPAIRED_COUNT=1000 RAFTORAL_REPAIRED_SEED=$RANDOM pytest -s Tests/Python/workflow_features/test_generated_repairs.py; }
+login() { scripts/deps.sh chromium nginx && pytest --full Tests/Python/{access/test_login,web_ui/test_page_sign_in}.py; }
+cutover() { pytest --full Tests/Python/migration/test_import.py -k killed; }
+bounds() { pytest --full Tests/Python/tenants/test_namespace_limits.py; }
+repairs() { pytest --full -s Tests/Python/workflow_features/test_generated_repairs.py; }
 # The conformance cases at full size, then on Temporal's server, then with the transports of libraries.
 functions() {
     local variant
     scripts/deps.sh chromium nginx haproxy nghttp2-server || return
-    for variant in long reference library; do RAFTORAL_FUNCTIONS=$variant pytest -n 4 Tests/Python/functions || return; done
-    RAFTORAL_FUNCTIONS='long reference' pytest -n 2 Tests/Python/functions -k idle &&
-        RAFTORAL_FUNCTIONS=long pytest Tests/Python/applications -k one_command
+    for variant in --full --with=reference --with=library; do pytest "$variant" -n 4 Tests/Python/functions || return; done
+    pytest --full --with=reference -n 2 Tests/Python/functions -k idle &&
+        pytest --full Tests/Python/applications -k one_command
 }
 on_runtime() { # NAME
     local tests=Tests/Python/functions/test interpreter
     if [ "$1" = generated ]; then
         # The part `functions` has the programs under kills.
-        RAFTORAL_FUNCTIONS=long pytest -n 2 "$tests"_{generated_*,*_isolation_cases}.py --deselect "$tests"_generated_functions.py
+        pytest --full -n 2 "$tests"_{generated_*,*_isolation_cases}.py --deselect "$tests"_generated_functions.py
         return
     fi
     # These files skip only the cases of the other language, so skips are not reported.
-    RAFTORAL_FUNCTIONS=$1 pytest -n 4 -rfE -k 'not five_idle_minutes' \
+    pytest "--with=$1" -n 4 -rfE -k 'not five_idle_minutes' \
         "$tests"_{*_cases,*_sagas,bound_compensations,recorded_histories,transport}.py || return
     [[ $1 == python* ]] || return 0
     # These have the SDK in the process of pytest.
@@ -178,18 +173,18 @@ runtimes() {
     for name in "${names[@]}"; do on_runtime "$name" || broken+=("$name"); done
     ((${#broken[@]} == 0)) || { echo "runtimes: failed with ${broken[*]}"; return 1; }
 }
-tutorials() { RAFTORAL_LONG_TUTORIALS=1 pytest Tests/Python/manual/test_tutorials.py; }
+tutorials() { pytest --full Tests/Python/manual/test_tutorials.py; }
 address() { make sanitize KIND=address; }
 # The further variants are seeds of code that has one thread, so they cannot show a race.
 thread() { RAFTORAL_VARIANTS='' make sanitize KIND=thread; }
 # Whether they run, not what they measure.
 benchmarks() {
-    export RAFTORAL_BENCH_SECONDS=1 RAFTORAL_BENCH_ROUNDS=1 RAFTORAL_BENCH_FAILOVERS=1
-    export RAFTORAL_BENCH_ENDED=10000 RAFTORAL_BENCH_RUNNING=100 RAFTORAL_BENCH_BEHIND_MIB=64
-    make bench NAME=raft && make bench NAME=wire PEERS=1 && make bench NAME=cluster && make bench NAME=durability &&
-        make bench NAME=workflows && make bench NAME=peers && make bench NAME=workers && make bench NAME=web-ui &&
-        make bench NAME=growth SCALE=0.01 && make bench NAME=archive SCALE=0.01 && make bench NAME=disasters &&
-        make bench NAME=functions SDK=0.5.0 FLAGS="--step-calls separate" && make bench NAME=map
+    local brief='--seconds 1 --rounds 1'
+    make bench NAME=raft && make bench NAME=wire PEERS=1 FLAGS="$brief" && make bench NAME=cluster FLAGS="$brief" &&
+        make bench NAME=durability SCALE=0.05 && make bench NAME=workflows FLAGS="$brief" && make bench NAME=peers FLAGS="$brief" &&
+        make bench NAME=workers FLAGS="$brief" && make bench NAME=web-ui && make bench NAME=growth SCALE=0.01 &&
+        make bench NAME=archive SCALE=0.01 && make bench NAME=disasters &&
+        make bench NAME=functions SDK=0.6.0 FLAGS="$brief --step-calls separate" && make bench NAME=map
 }
 copies() { make bench NAME=copies && make bench NAME=large-calls; }
 tenants() { make bench NAME=tenants; }

@@ -11,6 +11,8 @@ import zlib
 
 import pytest
 
+from support import run_options
+
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 GO_PACKAGES = pathlib.Path("/usr/share/gocode")
 # Files with a long test begin within this first share of a run, so that no worker begins one when the others are done.
@@ -24,7 +26,12 @@ pytest.register_assert_rewrite(
 )  # fmt: skip
 
 
+def pytest_addoption(parser):
+    run_options.declare(parser)
+
+
 def pytest_configure(config):
+    run_options.read(config)
     config.addinivalue_line("markers", "long: takes half a minute or more, so its file starts early")
     config.addinivalue_line("markers", "variant: a further case of a kind of check; runs only with RAFTORAL_VARIANTS=all")
     os.environ.setdefault("RAFTORAL", str(REPOSITORY / ".build/debug/raftoral"))
@@ -59,7 +66,8 @@ def pytest_collection_modifyitems(config, items):
 
 def pytest_report_collectionfinish():
     """The program and the settings, to repeat a run."""
-    return " ".join(f"{name}={value}" for name, value in sorted(os.environ.items()) if name.startswith("RAFTORAL"))
+    variables = [f"{name}={value}" for name, value in sorted(os.environ.items()) if name.startswith("RAFTORAL")]
+    return " ".join([*variables, *run_options.words()])
 
 
 def pytest_unconfigure(config):

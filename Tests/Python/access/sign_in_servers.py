@@ -3,7 +3,6 @@
 import base64
 import contextlib
 import hashlib
-import os
 import re
 import secrets
 import socket
@@ -17,10 +16,11 @@ from authlib.jose import jwt
 from oidc_provider_mock._storage import storage
 from werkzeug.serving import make_server
 
+from support import run_options
 from support.http_client import send
 from support.nodes import PATIENCE, Program, free_port, wait_for
 
-before_release = pytest.mark.skipif("RAFTORAL_SIGN_IN" not in os.environ, reason="scripts/release-check.sh login runs it")
+before_release = pytest.mark.skipif(not run_options.IS_FULL, reason="scripts/release-check.sh login runs it")
 AUDIENCE = "raftoral"
 PEOPLE = {
     "ada": {"email": "ada@example.test", "permissions": ["temporal-system:admin"]},

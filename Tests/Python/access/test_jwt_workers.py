@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import os
 import time
 from datetime import timedelta
 
@@ -12,6 +11,7 @@ from temporalio.client import Client
 from temporalio.worker import Worker
 
 from access.jwt_issuer import Issuer, Key, code, outcome
+from support import run_options
 from support.http_client import handled
 from support.nodes import PATIENCE, Program, wait_for
 from support.public_api import PATHS
@@ -43,7 +43,7 @@ async def go_worker(node, token, folder):
         (folder / "next").rename(folder / "token")
 
     renew(token)
-    worker = Program([os.environ["RAFTORAL_GO_WORKER"], node.address, "token"], folder)
+    worker = Program([run_options.value("go-worker"), node.address, "token"], folder)
     try:
         yield renew
         assert worker.is_running, worker.err.text
@@ -51,7 +51,7 @@ async def go_worker(node, token, folder):
         worker.end()
 
 
-NEEDS_GO = pytest.mark.skipif("RAFTORAL_GO_WORKER" not in os.environ, reason="make release-check PARTS=jwt builds the worker")
+NEEDS_GO = pytest.mark.skipif(not run_options.value("go-worker"), reason="make release-check PARTS=jwt builds the worker")
 
 
 @pytest.mark.parametrize("worker", [python_worker, pytest.param(go_worker, marks=NEEDS_GO)])

@@ -1,6 +1,5 @@
-"""Nodes and commands with an archive in S3. With RAFTORAL_SEAWEEDFS=PROGRAM, the tests that need no IAM use SeaweedFS."""
+"""Nodes and commands with an archive in S3. With `--with=seaweedfs=PROGRAM`, the tests that need no IAM use SeaweedFS."""
 
-import os
 import random
 import subprocess
 
@@ -8,6 +7,7 @@ import pytest
 import raftoral_pb2 as pb
 
 from backups.object_stores import NODE_ACTIONS, REGION, FaultyProxy, Moto, SeaweedFS, environment, with_variables
+from support import run_options
 from support.http_client import metric
 from support.nodes import PATIENCE, wait_for
 from support.reference_data import REPOSITORY
@@ -21,7 +21,7 @@ def moto(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def store(request, tmp_path_factory):
-    if program := os.environ.get("RAFTORAL_SEAWEEDFS"):
+    if program := run_options.value("seaweedfs"):
         with SeaweedFS(tmp_path_factory.mktemp("seaweedfs"), program) as started:
             yield started
     else:

@@ -2,7 +2,6 @@
 
 import http.server
 import json
-import os
 import shutil
 import struct
 import threading
@@ -14,6 +13,7 @@ import pytest
 from backups.cold_runs import EXPORT, FINISH, count, lines, wait_until_exported
 from backups.object_stores import REGION, FaultyProxy, Moto, with_variables
 from storage.checksums import PAGE, crc32c
+from support import run_options
 from support.many_runs import LoadedNode
 from support.nodes import leader_and_followers, wait_for, wait_for_voters
 from support.temporal_player import Player, command, payloads
@@ -21,7 +21,7 @@ from support.temporal_player import Player, command, payloads
 SETTINGS = {"workflow_execution_retention_ttl": {"seconds": 1}, "history_archival_state": "ARCHIVAL_STATE_ENABLED"}
 NOT_FOUND, UNAVAILABLE = grpc.StatusCode.NOT_FOUND, grpc.StatusCode.UNAVAILABLE
 # More than one page. `make release-check` has more runs, and requires a rate.
-RUN_COUNT = int(os.environ.get("RAFTORAL_COLD_RUNS", "300"))
+RUN_COUNT = run_options.size(300, full=10_000)
 
 
 @pytest.fixture
@@ -127,7 +127,7 @@ def test_no_run_is_deleted_while_the_folder_is_away(loaded, cold, processes):
     wait_until_exported(loaded.player)
     rate = RUN_COUNT / (time.monotonic() - began)
     print(f"{rate:.0f} runs a second")
-    assert rate > int(os.environ.get("RAFTORAL_COLD_RATE", "0"))
+    assert rate > (200 if run_options.IS_FULL else 0)
     assert sorted(line["workflowId"] for line in lines(cold)) == sorted(names)
     wait_for("the problem ends", lambda: loaded.metric("raftoral_node_problems") == 0)
 

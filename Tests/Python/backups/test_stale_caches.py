@@ -1,10 +1,9 @@
 """Workers that outlive a restore or a recovery use nothing that they have cached of the lost time.
 
-RAFTORAL_COLLECTOR names a worker of another SDK. It gets an address, and implements `Collect` on the queue `q`.
+`--with=collector=COMMAND` names a worker of another SDK. It gets an address, and implements `Collect` on the queue `q`.
 """
 
 import asyncio
-import os
 import shutil
 import sys
 
@@ -14,6 +13,7 @@ from temporalio.client import Client
 
 from backups import collector
 from backups.collector import seen
+from support import run_options
 from support.nodes import Program, leader_and_followers, wait_for_voters
 
 
@@ -34,7 +34,7 @@ def test_results_and_queries_follow_from_the_history(processes, tmp_path, way):
         assert code == 0, out + err
 
     node = processes.node("--bootstrap", "--data-dir", "old").wait_until_running()
-    worker = os.environ.get("RAFTORAL_COLLECTOR", "").split() or [sys.executable, collector.__file__]
+    worker = (run_options.value("collector") or "").split() or [sys.executable, collector.__file__]
     processes.started += [Program([*worker, node.address], tmp_path) for _ in range(3)]
 
     def keep_state():

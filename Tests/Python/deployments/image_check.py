@@ -3,11 +3,11 @@
 Trees of debootstrap stand in for its two base images. That of the build stage gets this machine's toolchain as a mount.
 """
 
-import os
 import subprocess
 
 from deployments.podman import BUILD, BUILD_BASE, RUN_BASE, configure, import_base
 from deployments.sandbox import HOME, shell
+from support import run_options
 from support.reference_data import REPOSITORY
 
 BUILD_SECONDS_MAX = 2 * 3600
@@ -21,8 +21,8 @@ def build(flags, capfd):
 
 def test_the_image_builds_and_its_program_runs(capfd):
     configure()
-    import_base(BUILD_BASE, os.environ["RAFTORAL_DEBIAN_FOR_SWIFT"], path="/opt/swift/usr/bin:/usr/sbin:/usr/bin:/sbin:/bin")
-    import_base(RUN_BASE, os.environ["RAFTORAL_DEBIAN"])
+    import_base(BUILD_BASE, run_options.value("debian-for-swift"), path="/opt/swift/usr/bin:/usr/sbin:/usr/bin:/sbin:/bin")
+    import_base(RUN_BASE, run_options.value("debian"))
     shell(f"git config --global safe.directory '*'; git clone --quiet {REPOSITORY} clone")
     container = "podman run --rm --network none"
     build("--target build --tag raftoral-build", capfd)

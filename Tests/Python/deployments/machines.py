@@ -7,6 +7,7 @@ import signal
 import uuid
 
 from deployments.sandbox import HOME, daemon, run, shell, until, until_success
+from support import run_options
 
 NODES = ["node1", "node2", "node3"]
 # So that the manual's commands run as printed.
@@ -37,10 +38,11 @@ def on(node, script):
 class Machine:
     def __init__(self, name, address):
         self.name = name
+        debian = shlex.quote(run_options.value("debian"))
         # As Debian's installer writes it, a machine's own name is a loopback address. The machine has no source for apt.
         shell(f"""
             mkdir -p {name}/{{root,upper,work}}
-            mount -t overlay -o lowerdir=$RAFTORAL_DEBIAN,upperdir=$PWD/{name}/upper,workdir=$PWD/{name}/work none {name}/root
+            mount -t overlay -o lowerdir={debian},upperdir=$PWD/{name}/upper,workdir=$PWD/{name}/work none {name}/root
             sed 's/^.* {name}$/127.0.1.1 {name}/' /etc/hosts >{name}/root/etc/hosts
             rm -f {name}/root/etc/{{hostname,resolv.conf,apt/sources.list}}
             : >{name}/root/etc/machine-id

@@ -7,6 +7,7 @@ import resource
 import shutil
 
 from deployments.sandbox import HOME, daemon, shell, until_success
+from support import run_options
 from support.reference_data import REPOSITORY
 
 DOCKERFILE = (REPOSITORY / "Dockerfile").read_text()
@@ -42,7 +43,7 @@ def prepare_context(folder):
     """A folder with the Dockerfile's last stage as it is. The built program replaces the build stage."""
     configure()
     # It has the packages of the last stage already, and no source for apt, because the sandbox has no network.
-    import_base(RUN_BASE, os.environ["RAFTORAL_DEBIAN"], leaving="--exclude ./etc/apt/sources.list")
+    import_base(RUN_BASE, run_options.value("debian"), leaving="--exclude ./etc/apt/sources.list")
     (HOME / folder).mkdir()
     shutil.copy(os.environ["RAFTORAL"], HOME / folder / "raftoral")
     last_stage = DOCKERFILE[DOCKERFILE.index(f"FROM {RUN_BASE}"):]

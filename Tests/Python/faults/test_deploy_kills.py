@@ -1,13 +1,12 @@
 """Nodes die by kill -9 while a deployment ramps to the next version and back, and its workflows call Nexus operations in another
 namespace: no pinned run meets another version, every operation starts one handler, and every result arrives once.
 
-RAFTORAL_DEPLOY_CALLERS and RAFTORAL_DEPLOY_KILLS make it longer: `make stress NAME=kills-deploy` does 2,000 workflows and 20 kills.
+`make stress NAME=kills-deploy` does 2,000 workflows and 20 kills.
 """
 
 import asyncio
 import collections
 import contextlib
-import os
 import random
 from datetime import timedelta
 
@@ -24,12 +23,13 @@ from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.worker import Worker, WorkerDeploymentConfig
 
 from faults.node_kills import persist
+from support import run_options
 from support.digests import check_digests
 from support.nodes import leader_and_followers
 from support.temporal_workload import Balancer
 
-CALLERS = int(os.environ.get("RAFTORAL_DEPLOY_CALLERS", "120"))
-KILLS = int(os.environ.get("RAFTORAL_DEPLOY_KILLS", "3"))
+CALLERS = run_options.size(120, full=2_000)
+KILLS = run_options.size(3, full=20)
 # A build, and the percentage that ramps to it. None makes it current.
 ROLLOUT = [("v2", 30), ("v2", 70), ("v2", None), ("v1", 50), ("v1", None)]
 

@@ -8,7 +8,6 @@ With PROMOTE=1, standbys take over instead. With SPLITS=1, the namespaces are mo
 import asyncio
 import collections
 import contextlib
-import os
 import random
 
 import pytest
@@ -21,12 +20,13 @@ from faults.everything_splits import ClusterWithSplits
 from faults.everything_stories import STORIES
 from faults.everything_workers import Workers
 from storage import store_checks
+from support import run_options
 from support.nodes import PATIENCE, wait_for
 
-SECONDS = float(os.environ.get("RAFTORAL_EVERYTHING_SECONDS", "0"))
-SEED = int(os.environ.get("RAFTORAL_SEED") or random.randrange(10**6))
-PROMOTES = os.environ.get("RAFTORAL_EVERYTHING_PROMOTE", "0") != "0"
-SPLITS = os.environ.get("RAFTORAL_EVERYTHING_SPLITS", "0") != "0"
+SECONDS = run_options.size(1, full=150)
+SEED = run_options.seed()
+PROMOTES = "standbys" in run_options.WITH
+SPLITS = "splits" in run_options.WITH
 LIMITED_COUNT_MAX = 12
 LIMITS = [
     {"workflow_type": "Limited", "count": LIMITED_COUNT_MAX}, {"workflow_type": "Limited", "count": 5, "attribute": "Customer"},
@@ -143,7 +143,7 @@ async def supervise(cluster):
         await workers.stop()
 
 
-@pytest.mark.skipif(not SECONDS, reason="RAFTORAL_EVERYTHING_SECONDS is not set: make stress NAME=everything")
+@pytest.mark.skipif(not run_options.IS_FULL, reason="make stress NAME=everything runs it")
 @pytest.mark.long
 def test_every_story_has_its_outcome_and_the_replicas_agree(processes):
     print("seed", SEED)

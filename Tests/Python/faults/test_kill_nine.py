@@ -4,31 +4,27 @@ recorded and no put carried out twice, and all nodes have applied the same.
 A killed process leaves to its files what it has written, synchronized or not: losses of power are for the simulator and
 for the fake disks of `NodeCrashTests`.
 
-RAFTORAL_SEED repeats a run's choices (not its timing); RAFTORAL_KILL_ROUNDS makes it longer or shorter, and tells how far
-it is: `make stress NAME=kills` does 200 rounds with one node and 200 with three.
+`make stress NAME=kills` does 200 rounds with one node and 200 with three.
 """
 
-import os
 import random
 import time
 
 import pytest
 
 from faults.workflow_load import Load, check_results, check_values
+from support import run_options
 from support.digests import check_digests
 
 # By the count of nodes.
-ROUNDS = {3: 10, 1: 4}
-IS_LONG = "RAFTORAL_KILL_ROUNDS" in os.environ
-if IS_LONG:
-    ROUNDS = dict.fromkeys(ROUNDS, int(os.environ["RAFTORAL_KILL_ROUNDS"]))
+ROUNDS = {3: run_options.size(10, full=200), 1: run_options.size(4, full=200)}
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("count", ROUNDS)
 def test_kills(processes, capsys, count):
     rounds = ROUNDS[count]
-    seed = int(os.environ.get("RAFTORAL_SEED", random.SystemRandom().randrange(1 << 32) if IS_LONG else 1))
+    seed = run_options.seed(1)
     with capsys.disabled():
         print(f"\n{rounds} rounds of kill -9 on {count}, seed {seed}: ", end="", flush=True)
     chance = random.Random(seed)
@@ -45,7 +41,7 @@ def test_kills(processes, capsys, count):
 
     try:
         for done in range(rounds):
-            if IS_LONG and done % 10 == 0:
+            if run_options.IS_FULL and done % 10 == 0:
                 tell(done, "\n")
             time.sleep(chance.uniform(0.2, 3.0))
             place = chance.randrange(count)

@@ -1,9 +1,8 @@
 """Members come, go, die, are replaced and move while clients write: nothing acknowledged is lost, and nothing gets stuck.
 
-RAFTORAL_CHURN_SEED repeats a run's choices (not its timing); RAFTORAL_CHURN_ROUNDS makes it longer: `make stress NAME=churn`.
+`make stress NAME=churn` does 50 rounds.
 """
 
-import os
 import pathlib
 import random
 import signal
@@ -14,13 +13,12 @@ import grpc
 import pytest
 import raftoral_pb2 as pb
 
+from support import run_options
 from support.nodes import PATIENCE, wait_for
 
-IS_LONG = "RAFTORAL_CHURN_ROUNDS" in os.environ
-ROUNDS = int(os.environ.get("RAFTORAL_CHURN_ROUNDS", "8"))
+ROUNDS = run_options.size(8, full=50)
 # Of these eight, one of each kind.
-SHORT_SEED = 77
-SEED = int(os.environ.get("RAFTORAL_CHURN_SEED", random.SystemRandom().randrange(1, 1 << 32) if IS_LONG else SHORT_SEED))
+SEED = run_options.seed(77)
 VOTERS = 5
 
 
@@ -153,7 +151,7 @@ def test_membership_churn(processes, capsys):
     done = []
 
     def tell(line):
-        if IS_LONG:
+        if run_options.IS_FULL:
             with capsys.disabled():
                 print(line, flush=True)
 

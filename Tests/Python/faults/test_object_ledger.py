@@ -1,12 +1,11 @@
 """Transfers between objects keep every balance right through kills, a halving, a planned switch and the deploy of a changed model.
 
-RAFTORAL_TRANSFERS makes it longer: `make stress NAME=objects` does 10,000 transfers. From 1,000 on, each group has 3 nodes until the switch.
+`make stress NAME=objects` does 10,000 transfers. From 1,000 on, each group has 3 nodes until the switch.
 """
 
 import asyncio
 import json
 import math
-import os
 import random
 import time
 
@@ -17,11 +16,12 @@ from backups.standbys import Standby, promote
 from faults.object_ledger import LANGUAGES, LEASE_SECONDS, Ledger
 from functions.sites import command_of
 from sharding.groups import Groups
+from support import run_options
 from support.commands import succeed
 from support.nodes import PATIENCE, Program, free_port, wait_for
 
-TRANSFER_COUNT = int(os.environ.get("RAFTORAL_TRANSFERS", "80"))
-SEED = int(os.environ.get("RAFTORAL_SEED", "1"))
+TRANSFER_COUNT = run_options.size(80, full=10_000)
+SEED = run_options.seed(1)
 NODE_COUNT, CALLER_COUNT = (3, 40) if TRANSFER_COUNT >= 1000 else (1, 6)
 FLAGS = *ARCHIVE, "--no-busy-wait"
 
@@ -85,6 +85,7 @@ class Bank:
 
 @pytest.mark.long
 def test_every_balance_stays_right(processes, bucket):
+    print("seed", SEED)
     bank, ledger = Bank(processes), Ledger(random.Random(SEED), CALLER_COUNT)
     further = [bank.kill_first_leader, bank.kill_second_leader, bank.kill_all_nodes] if NODE_COUNT > 1 else []
     faults = [bank.kill_first_leader, bank.deploy_typescript, bank.halve, bank.kill_second_leader, *further]
@@ -109,5 +110,5 @@ def test_every_balance_stays_right(processes, bucket):
         raise
     succeed(processes, "cluster", "verify", "--address", ",".join(standby.address for standby in bank.standbys))
     booked_count = sum(map(bool, ledger.outcomes.values()))
-    print(f"seed {SEED}: {len(ledger.outcomes)} transfers, {booked_count} with enough money, {ledger.repeated_count} repeated")
+    print(f"{len(ledger.outcomes)} transfers, {booked_count} with enough money, {ledger.repeated_count} repeated")
     assert booked_count > TRANSFER_COUNT // 3

@@ -1,12 +1,11 @@
 """An order service in Swift, whose nodes die by kill -9 all the time: every order ends, each is charged once, and refunded exactly
 when it does not come to its end.
 
-RAFTORAL_ORDERS and RAFTORAL_ORDER_KILLS make it longer: `make stress NAME=kills-orders` does 10,000 orders and 100 kills.
+`make stress NAME=kills-orders` does 10,000 orders and 100 kills.
 """
 
 import collections
 import json
-import os
 import random
 import threading
 import time
@@ -15,9 +14,10 @@ from concurrent.futures import ThreadPoolExecutor
 import raftoral_pb2 as pb
 
 from faults.order_clients import KINDS, Shop
+from support import run_options
 
-ORDERS = int(os.environ.get("RAFTORAL_ORDERS", "200"))
-KILLS = int(os.environ.get("RAFTORAL_ORDER_KILLS", "5"))
+ORDERS = run_options.size(200, full=10_000)
+KILLS = run_options.size(5, full=100)
 
 
 def kill_nodes(services, nodes, chance, report):

@@ -1,8 +1,6 @@
-"""Schedules that act each second, while nodes are killed. At full size:
-RAFTORAL_SCHEDULES=200 RAFTORAL_SCHEDULE_SECONDS=300 RAFTORAL_SCHEDULE_KILLS=20"""
+"""Schedules that act each second, while nodes are killed."""
 
 import collections
-import os
 import random
 import threading
 import time
@@ -11,13 +9,14 @@ from concurrent.futures import ThreadPoolExecutor
 import grpc
 import pytest
 
+from support import run_options
 from support.nodes import PATIENCE, leader_and_followers, wait_for
 from support.overlaps import most_at_once
 from support.public_api import Caller
 
-SCHEDULES = int(os.environ.get("RAFTORAL_SCHEDULES", "10"))
-SECONDS = int(os.environ.get("RAFTORAL_SCHEDULE_SECONDS", "12"))
-KILLS = int(os.environ.get("RAFTORAL_SCHEDULE_KILLS", "3"))
+SCHEDULES = run_options.size(10, full=200)
+SECONDS = run_options.size(12, full=300)
+KILLS = run_options.size(3, full=20)
 LIMIT = max(2, SCHEDULES // 10)
 COMPLETE = {"command_type": "COMMAND_TYPE_COMPLETE_WORKFLOW_EXECUTION", "complete_workflow_execution_command_attributes": {}}
 
@@ -52,8 +51,8 @@ def nodes(processes):
 
 
 def test_every_nominal_time_has_exactly_one_run_within_the_limit(processes, nodes):
-    seed = int(os.environ.get("RAFTORAL_SEED", random.SystemRandom().randrange(1 << 32)))
-    print(f"RAFTORAL_SEED={seed}")
+    seed = run_options.seed()
+    print(f"--seed={seed}")
     chance = random.Random(seed)
     code, out, err = processes.run("limit", "set", LIMIT, "--type", "T", "--address", nodes[0].address)
     assert code == 0, out + err

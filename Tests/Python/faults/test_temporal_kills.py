@@ -1,12 +1,11 @@
 """Ordinary Temporal workers while nodes die by kill -9: every order ends with the right result, the effect of each activity is
 there, and no signal is lost or doubled.
 
-RAFTORAL_TEMPORAL_ORDERS and RAFTORAL_TEMPORAL_KILLS make it longer: `make stress NAME=kills-temporal` does 2,000 orders and 20 kills.
+`make stress NAME=kills-temporal` does 2,000 orders and 20 kills.
 """
 
 import asyncio
 import functools
-import os
 import random
 from datetime import timedelta
 
@@ -15,12 +14,13 @@ from temporalio.client import Client
 from temporalio.worker import Worker
 
 from faults.node_kills import kill_nodes, persist
+from support import run_options
 from support.digests import check_digests
 from support.nodes import PATIENCE
 from support.temporal_workload import Balancer, Order, act, effects
 
-ORDERS = int(os.environ.get("RAFTORAL_TEMPORAL_ORDERS", "150"))
-KILLS = int(os.environ.get("RAFTORAL_TEMPORAL_KILLS", "4"))
+ORDERS = run_options.size(150, full=2_000)
+KILLS = run_options.size(4, full=20)
 
 
 async def order(client, name):

@@ -3,7 +3,6 @@
 import contextlib
 import functools
 import json
-import os
 import subprocess
 import sys
 import threading
@@ -14,15 +13,15 @@ import raftoral
 
 from functions import runtimes
 from functions.sealing import Sealing
+from support import run_options
 from support.grpc_proxy import channel_to
 from support.nodes import PATIENCE, Program, wait_for
 from support.reference_data import REPOSITORY
 from support.temporal_player import Player
 
-# "long" adds the cases and sizes that take minutes. "reference" uses Temporal's server, and "library" the other transport.
 # A name from runtimes.py runs the workers of its language there.
-VARIANTS = os.environ.get("RAFTORAL_FUNCTIONS", "").split()
-IS_LONG = "long" in VARIANTS
+VARIANTS = run_options.WITH
+IS_LONG = run_options.IS_FULL
 RUNTIMES = {runtimes.language_of(name): name for name in VARIANTS if runtimes.language_of(name)}
 needs_raftoral = pytest.mark.skipif("reference" in VARIANTS, reason="Temporal's server lacks this")
 # The values of a worker's option `step_calls`, for tests that draw one.

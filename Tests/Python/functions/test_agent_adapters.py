@@ -14,7 +14,7 @@ from support.nodes import Processes, wait_for
 pytestmark = needs_raftoral
 # The framework, the size of the cache, and whether the app is strict.
 WORKERS = [(name, *rest) for name in ("pydantic", "openai") for rest in [(0, True), (1000, False)][: 1 + IS_LONG]]
-long = pytest.mark.skipif(not IS_LONG, reason="only with RAFTORAL_FUNCTIONS=long")
+long = pytest.mark.skipif(not IS_LONG, reason="only with --full")
 APIS = ["usual", "other_api"][: 1 + IS_LONG]
 PAY, REFUND = call("pay", cents=5), call("refund", cents=5)
 

@@ -1,12 +1,11 @@
 """Random functions on three shards, while workers and nodes are killed and frozen. A ledger of their effects judges them.
 
-RAFTORAL_FUNCTIONS_SEED chooses programs and faults.
+`--seed` chooses programs and faults.
 """
 
 import asyncio
 import collections
 import itertools
-import os
 import random
 import signal
 import time
@@ -17,9 +16,10 @@ import raftoral
 from functions.generated_programs import Generator, Judge, signals
 from functions.sites import IS_LONG, STEP_CALLS, Site, needs_raftoral
 from sharding.groups import Groups
+from support import run_options
 from support.nodes import PATIENCE, wait_for
 
-COUNT, SEED, LEASE = 2_000 if IS_LONG else 100, int(os.environ.get("RAFTORAL_FUNCTIONS_SEED", "0")), 3
+COUNT, SEED, LEASE = 2_000 if IS_LONG else 100, run_options.SEED or 0, 3
 
 
 async def run_all(site, programs, harm):

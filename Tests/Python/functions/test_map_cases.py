@@ -66,7 +66,7 @@ def await_lack_of_room(worker, run):
 
 
 def record(site, name):
-    """With RAFTORAL_FUNCTIONS=record, it adds the histories that later SDKs must replay, if they are missing."""
+    """With `--with=record`, it adds the histories that later SDKs must replay, if they are missing."""
     if "record" in VARIANTS and not (path := RECORDS / f"{site.language}-map-{name}.jsonl.xz").exists():
         text = site.command("export", "-n", site.queue, "--out", "-").replace(f"{REPOSITORY}/", "")
         path.write_bytes(lzma.compress(text.replace(site.queue, "recorded").encode()))

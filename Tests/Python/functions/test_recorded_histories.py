@@ -1,4 +1,4 @@
-"""Later SDKs must replay the histories in Tests/Releases/functions. RAFTORAL_FUNCTIONS=record adds the files that are missing."""
+"""Later SDKs must replay the histories in Tests/Releases/functions. `--with=record` adds the files that are missing."""
 
 import lzma
 import random

@@ -11,24 +11,21 @@ from manual.documents import DOCUMENTS, lines_of_blocks
 from support.namespaces import Machines
 from support.nodes import Output, wait_for
 from support.reference_data import REPOSITORY
-from tooling.make import RELEASED_TARGETS, make, names_in
+from tooling.make import make, names_in
 
 MAKEFILE = (REPOSITORY / "Makefile").read_text()
 # The smallest form of the targets that run our programs.
-SMALLEST = {
-    "simulate": ["COUNT=1", "SEED=1"],
-    "simulate-speed": ["SECONDS=5"],
-}
-# Targets that run a file of Tests/Python for longer, with the setting that each variable of `make` becomes.
+SMALLEST = {"simulate": ["simulate", "COUNT=1", "SEED=1"], "speed": ["simulate", "MEASURE=speed", "SECONDS=5"]}
+# The file of Tests/Python that each of these names of `make stress` runs at full size.
 LONGER = {
-    "kills": ("faults/test_kill_nine.py", {"ROUNDS": "RAFTORAL_KILL_ROUNDS", "SEED": "RAFTORAL_SEED"}),
-    "churn": ("faults/test_membership_churn.py", {"ROUNDS": "RAFTORAL_CHURN_ROUNDS", "SEED": "RAFTORAL_CHURN_SEED"}),
-    "everything": (
-        "faults/test_everything.py", {"SECONDS": "RAFTORAL_EVERYTHING_SECONDS", "SEED": "RAFTORAL_SEED", "PROMOTE": "RAFTORAL_EVERYTHING_PROMOTE"}),
-    "kills-deploy": ("faults/test_deploy_kills.py", {"ORDERS": "RAFTORAL_DEPLOY_CALLERS", "KILLS": "RAFTORAL_DEPLOY_KILLS"}),
-    "kills-temporal": ("faults/test_temporal_kills.py", {"ORDERS": "RAFTORAL_TEMPORAL_ORDERS", "KILLS": "RAFTORAL_TEMPORAL_KILLS"}),
-    "polls-temporal": ("temporal_api/test_temporal_polls.py", {"POLLS": "RAFTORAL_TEMPORAL_POLLS"}),
-    "kills-orders": ("faults/test_order_kills.py", {"ORDERS": "RAFTORAL_ORDERS", "KILLS": "RAFTORAL_ORDER_KILLS"}),
+    "kills": "faults/test_kill_nine.py",
+    "churn": "faults/test_membership_churn.py",
+    "everything": "faults/test_everything.py",
+    "kills-deploy": "faults/test_deploy_kills.py",
+    "kills-temporal": "faults/test_temporal_kills.py",
+    "polls-temporal": "temporal_api/test_temporal_polls.py",
+    "kills-orders": "faults/test_order_kills.py",
+    "objects": "faults/test_object_ledger.py",
 }
 # Covered by `make test` itself, by test_cluster_script.py, by test_contributor_loop.py and by tests below; the rest run no
 # program of ours.
@@ -40,7 +37,7 @@ NO_PROGRAM = {"help", "deps", "format", "proto", "clean", "public-api", "referen
 
 @pytest.mark.parametrize("target", SMALLEST)
 def test_smallest_form(program, target):
-    done = make(program, target, *SMALLEST[target])
+    done = make(program, *SMALLEST[target])
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -48,20 +45,16 @@ def test_smallest_form(program, target):
 @pytest.mark.variant
 def test_a_target_selects_its_tests_and_passes_its_settings(program, target):
     """The tests themselves run once, in their own files."""
-    file, settings = LONGER[target]
-    values = {variable: 101 + place for place, variable in enumerate(settings)}
-    words = [f"{variable}={value}" for variable, value in values.items()]
-    done = make(program, target, *words, PYTEST_ADDOPTS="--collect-only", RAFTORAL="")
+    done = make(program, "stress", f"NAME={target}", "SCALE=0.5", "SEED=7", PYTEST_ADDOPTS="--collect-only", RAFTORAL="")
     assert done.returncode == 0, done.stdout + done.stderr
-    assert set(re.findall(r"(\w+/\w+\.py)::", done.stdout)) == {file}
-    assert f"RAFTORAL={program.parent}/raftoral" in done.stdout.split()
-    for variable, setting in settings.items():
-        assert f"{setting}={values[variable]}" in done.stdout.split()
-        assert f'"{setting}"' in (REPOSITORY / "Tests/Python" / file).read_text()
+    assert set(re.findall(r"(\w+/\w+\.py)::", done.stdout)) == {LONGER[target]}
+    assert {f"RAFTORAL={program.parent}/raftoral", "--full", "--scale=0.5", "--seed=7"} <= set(done.stdout.split())
 
 
 def test_the_raft_traces_of_this_repository_pass_without_the_reference_data(program, tmp_path):
-    done = make(program, "test-raft-conformance", RAFT_TESTDATA=str(tmp_path / "none"), RAFTORAL_TESTDATA_REQUIRED="")
+    done = subprocess.run(
+        [REPOSITORY / "scripts/testing/conformance.sh", program.parent / "raft-conformance"], capture_output=True, text=True, check=False,
+        timeout=600, env=os.environ | {"RAFT_TESTDATA": str(tmp_path / "none"), "RAFTORAL_TESTDATA_REQUIRED": ""})
     assert done.returncode == 0, done.stdout + done.stderr
     assert "Tests/RaftTests/Traces:" in done.stdout and "skipped: recorded Raft traces" in done.stderr
 
@@ -70,10 +63,10 @@ def test_every_target_is_covered():
     targets = set(re.findall(r"^([a-z-]+):.*## ", MAKEFILE, re.MULTILINE))
     script = (REPOSITORY / "scripts/release-check.sh").read_text()
     released = set(re.findall(r"make ([a-z][a-z-]*)", script))
-    assert targets - set(SMALLEST) - set(LONGER) - ELSEWHERE - NO_PROGRAM - released == {"release-check"}
+    assert targets - set(SMALLEST) - ELSEWHERE - NO_PROGRAM - released == {"release-check"}
     for document in DOCUMENTS:
         named = re.findall(r"(?:`|^)(?:\w+ -\w+ \d+ )?make ([a-z][a-z-]*)[^`\n]*(?:`|$)", document.read_text(), re.MULTILINE)
-        assert set(named) - {"it"} <= targets | RELEASED_TARGETS, document
+        assert set(named) - {"it"} <= targets, document
 
 
 @pytest.mark.parametrize(("target", "exempt"), [("bench", "chart"), ("stress", "kills")])

@@ -5,6 +5,7 @@ import os
 import pytest
 
 from manual.tutorial_reader import Reader, matches
+from support import run_options
 from support.reference_data import REPOSITORY
 
 TUTORIALS = REPOSITORY / "docs/tutorials"
@@ -16,7 +17,7 @@ IN_PYTHON = sorted({page.stem for page in TUTORIALS.glob("*.md")} - {"other-lang
 @pytest.mark.long
 def test_a_python_tutorial_needs_no_other_client_than_raftoral(processes, name, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(REPOSITORY / "SDKs/Python"), prepend=os.pathsep)
-    if name == "agent" and not os.environ.get("RAFTORAL_LONG_TUTORIALS"):
+    if name == "agent" and not run_options.IS_FULL:
         pytest.skip("it moves 60 MB: run make release-check PARTS=tutorials")
     text, reader = (TUTORIALS / f"{name}.md").read_text(), Reader(processes)
     reader.follow(text)
@@ -26,8 +27,8 @@ def test_a_python_tutorial_needs_no_other_client_than_raftoral(processes, name, 
 
 @pytest.mark.parametrize("language", ["Go", "TypeScript", "Java"])
 def test_a_worker_in_another_language_greets(processes, language):
-    if language not in os.environ.get("RAFTORAL_TUTORIAL_LANGUAGES", "").split():
-        pytest.skip(f"it downloads an SDK: set RAFTORAL_TUTORIAL_LANGUAGES={language}")
+    if language not in run_options.WITH:
+        pytest.skip(f"it downloads an SDK: pass --with={language}")
     introduction, *sections = (TUTORIALS / "other-languages.md").read_text().split("\n## ")
     reader = Reader(processes)
     reader.follow(introduction + next(section for section in sections if section.startswith(language)))

@@ -1,11 +1,10 @@
 """Nodes with the same flags: they found one cluster, and return after a lost disk without a command.
 
-RAFTORAL_EQUAL_STARTS and RAFTORAL_EQUAL_LOSSES set the rounds; `make release-check PARTS=equal` runs 100 and 10.
+`make release-check PARTS=equal` runs more rounds.
 """
 
 import contextlib
 import json
-import os
 import random
 import socket
 import time
@@ -18,11 +17,12 @@ from access.certificates import server_flags
 from faults.workflow_load import Load, check_results, check_values
 from membership.equal_nodes import Site, says
 from sharding.groups import wait_until_in_step
+from support import run_options
 from support.commands import succeed
 from support.nodes import PATIENCE, failure, leader_and_followers, wait_for
 
-STARTS = int(os.environ.get("RAFTORAL_EQUAL_STARTS", "1"))
-LOSSES = int(os.environ.get("RAFTORAL_EQUAL_LOSSES", "2"))
+STARTS = run_options.size(1, full=100)
+LOSSES = run_options.size(2, full=10)
 
 
 def answer(call, request):

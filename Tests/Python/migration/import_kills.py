@@ -1,12 +1,11 @@
 """Running workflows of Python and Go workers come from Temporal's server, while the command and the leader die by kill -9.
 
-`make stress NAME=kills-import` runs this, with RAFTORAL_IMPORT_RUNS workflows and the program of Tests/GoWorker/moved in RAFTORAL_GO_WORKER.
+`make stress NAME=kills-import` runs this, with 10,000 workflows and the program of Tests/GoWorker/moved.
 Without that program, a second Python worker takes its share.
 """
 
 import collections
 import json
-import os
 import pathlib
 import random
 import signal
@@ -15,11 +14,12 @@ import time
 
 from migration.import_faults import Faults, Signals
 from migration.moves import LIMITS, Move, each, source_server
+from support import run_options
 from support.digests import check_digests
 from support.nodes import PATIENCE, Program, wait_for
 from support.temporal_player import payload
 
-RUNS = int(os.environ.get("RAFTORAL_IMPORT_RUNS", "200"))
+RUNS = run_options.size(200, full=10_000)
 ENDED_COUNT = RUNS // 100 + 1
 # Ten runs, with the parent's child. Timers and retries begin last, so that many are still waiting after the move.
 KINDS = ("waits", "waits", "done", "queued", "queued", "parent", "timer", "timer", "retry")
@@ -31,7 +31,7 @@ BACKLOG_MAX = 20
 class Workers:
     def __init__(self, processes, role, place):
         python = [sys.executable, pathlib.Path(__file__).with_name("moved_worker.py")]
-        go = os.environ.get("RAFTORAL_GO_WORKER")
+        go = run_options.value("go-worker")
         commands = {"python": [*python, "python"], "go": [go] if go else [*python, "go"]}
         self.programs = [Program([*words, role, place(sdk)], processes.directory) for sdk, words in commands.items()]
         processes.started += self.programs

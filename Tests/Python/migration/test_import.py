@@ -16,6 +16,7 @@ from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 from migration.moved_runs import END, child, finish, is_held, kinds, problems, status
 from migration.moves import Move
 from migration.source_hooks import FENCE, damage, is_fence, kill, proxied
+from support import run_options
 from support.nodes import PATIENCE, wait_for
 from support.temporal_player import LONG, command, payloads
 
@@ -350,7 +351,7 @@ def test_a_command_that_is_killed_after_a_fence_can_be_repeated(move, name):
     assert move_family_with_a_kill(move, lambda call: is_fence(call, name))
 
 
-@pytest.mark.skipif("RAFTORAL_EVERY_CALL" not in os.environ, reason="make release-check PARTS=cutover runs it")
+@pytest.mark.skipif(not run_options.IS_FULL, reason="make release-check PARTS=cutover runs it")
 def test_a_command_that_is_killed_after_any_call_can_be_repeated(processes, both_sides):
     for last in itertools.count(1):
         with contextlib.closing(Move(processes, *both_sides, f"kill-{last}").register()) as move:

@@ -1,14 +1,12 @@
 """Scenarios of the official Python SDK begin on Temporal's server, are moved by `raftoral import`, and end with the same outcome.
 
-RAFTORAL_IMPORT_SCENARIOS has patterns of their names, and RAFTORAL_IMPORT_POINTS says after how many of its steps each is moved.
-`make stress NAME=import-scenarios` moves all.
+`make stress NAME=import-scenarios` moves all, each after 3 of its steps. `--with=scenarios=PATTERNS` selects some by their names.
 """
 
 import asyncio
 import fnmatch
 import functools
 import json
-import os
 import sys
 import types
 from datetime import timedelta
@@ -20,13 +18,14 @@ from temporalio.worker import PollerBehaviorSimpleMaximum, Worker
 
 from migration.moves import Move, source_server
 from migration.switchboard import Switchboard
+from support import run_options
 from support.grpc_proxy import Proxy
 from support.nodes import PATIENCE
 from support.reference_data import reference_folder
 
 HANDFUL = "activity_heartbeat_details,child_result,update_accepted,uuid_and_random"
-PATTERNS = os.environ.get("RAFTORAL_IMPORT_SCENARIOS", HANDFUL).split(",")
-POINT_COUNT = int(os.environ.get("RAFTORAL_IMPORT_POINTS", "1"))
+PATTERNS = (run_options.value("scenarios") or ("*" if run_options.IS_FULL else HANDFUL)).split(",")
+POINT_COUNT = run_options.size(1, full=3)
 CONCURRENT_PLAYS = 16
 PLAY_COUNT_MAX = 3
 CANNOT_PAUSE = dict.fromkeys(("connection", "health", "result_of_missing_workflow"), "it starts no workflow")

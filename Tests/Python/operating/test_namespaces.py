@@ -12,6 +12,7 @@ import time
 import pytest
 import yaml
 
+from support import run_options
 from support.namespaces import Machines
 from support.nodes import Output, wait_for
 
@@ -100,7 +101,7 @@ class RemoteLoad:
 @pytest.mark.long
 @pytest.mark.variant
 def test_compose_and_partitions(cluster, capsys):
-    seed = int(os.environ.get("RAFTORAL_SEED", random.SystemRandom().randrange(1 << 32)))
+    seed = run_options.seed()
     chance = random.Random(seed)
     machines = cluster.machines
 
@@ -109,7 +110,7 @@ def test_compose_and_partitions(cluster, capsys):
             print(text, end="", flush=True)
 
     # What `say` prints is lost in a worker process. This line appears in the report of a failure.
-    print(f"RAFTORAL_SEED={seed}")
+    print(f"--seed={seed}")
     say(f"\nthree namespaces, seed {seed}: ")
     began = time.monotonic()
     # All at once, in any order, as compose does.

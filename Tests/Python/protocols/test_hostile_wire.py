@@ -92,6 +92,7 @@ import grpc
 import pytest
 
 from protocols.echo_server import FLOODS_TOTAL, Server, memory_mib
+from support import run_options
 from support.http2_frames import *
 from support.nodes import PATIENCE, many_descriptors, wait_for
 
@@ -522,8 +523,8 @@ def test_who_speaks_something_else_is_cut(server, kind):
 
 
 def test_random_bytes(server):
-    seed = int(os.environ.get("RAFTORAL_SEED", random.randrange(1 << 32)))
-    print(f"RAFTORAL_SEED={seed}")
+    seed = run_options.seed()
+    print(f"--seed={seed}")
     source = random.Random(seed)
     with Meanwhile(server, "random bytes", PROTOCOL_ERRORS):
         for number in range(300):

@@ -3,7 +3,6 @@ has all of proto3, and texts at the edges."""
 
 import base64
 import json
-import os
 import random
 import struct
 import subprocess
@@ -14,6 +13,7 @@ from google.protobuf import descriptor_pb2, descriptor_pool, json_format, messag
 from google.protobuf.descriptor import FieldDescriptor as Field
 from grpc_tools import protoc
 
+from support import run_options
 from support.reference_data import REPOSITORY
 
 TEXTS = ["", "a", 'q"\\/', "\0\x1f\x7f\n\t\r", "é€😀\u2028", "e\u0301", "<script>", "null"]
@@ -121,7 +121,7 @@ def comparable(text):
 
 
 def compare(types, names):
-    seed = int(os.environ.get("RAFTORAL_SEED", "29"))
+    seed = run_options.seed(29)
     source = random.Random(seed)
     messages = [fill(types.new(name), types, source, 4) for name in names]
     theirs = [json_format.MessageToJson(message, ensure_ascii=source.random() < 0.5) for message in messages]

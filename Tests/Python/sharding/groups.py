@@ -1,12 +1,12 @@
 """A cluster of real nodes that grows beyond one workflow group."""
 
-import os
 import time
 
 import groups_pb2 as pb
 import groups_pb2_grpc as rpc
 import grpc
 
+from support import run_options
 from support.nodes import PATIENCE, wait_for
 
 
@@ -66,9 +66,9 @@ def node_ids(nodes):
 
 
 def entry_node(processes, *flags):
-    """A single node. With RAFTORAL_SPREAD, that of the third of three groups, each of which has a shard of `default`."""
+    """A single node. With `--with=spread`, that of the third of three groups, each of which has a shard of `default`."""
     groups = Groups(processes, 1, *flags)
-    if not os.environ.get("RAFTORAL_SPREAD"):
+    if "spread" not in run_options.WITH:
         return groups.entry
     groups.halve(1, "default")
     return groups[groups.halve(1, "default")][0]

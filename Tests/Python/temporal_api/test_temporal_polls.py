@@ -1,19 +1,19 @@
 """Polls as official clients make them: 50 at once on one connection, some of them empty until their deadlines. The connection is
 never cut.
 
-RAFTORAL_TEMPORAL_POLLS says how many; `make stress NAME=polls-temporal` makes 10,000 of each client.
+`make stress NAME=polls-temporal` makes 10,000 of each client.
 """
 
-import os
 import threading
 
 import grpc
 import pytest
 from temporalio.api.workflowservice.v1 import request_response_pb2 as messages
 
+from support import run_options
 from support.nodes import PATIENCE
 
-POLLS = int(os.environ.get("RAFTORAL_TEMPORAL_POLLS", "1000"))
+POLLS = run_options.size(1000, full=10_000)
 EMPTY = POLLS // 20
 SERVICE = "/temporal.api.workflowservice.v1.WorkflowService/"
 

@@ -1,17 +1,17 @@
 """The limits of payloads, histories, signals and updates that an admin sets for a namespace."""
 
-import os
 
 import grpc
 import pytest
 import raftoral_pb2 as pb
 
+from support import run_options
 from support.nodes import PATIENCE, failure, leader_and_followers
 from support.temporal_player import command
 from tenants.quota_tenant import END, KIB, MIB, Tenant, blob, is_invalid, is_refused, marker
 
 USAGE = 64
-at_the_bound = pytest.mark.skipif("RAFTORAL_BOUNDS" not in os.environ, reason="make release-check PARTS=bounds runs it")
+at_the_bound = pytest.mark.skipif(not run_options.IS_FULL, reason="make release-check PARTS=bounds runs it")
 
 
 @pytest.fixture

@@ -3,7 +3,6 @@
 import asyncio
 import collections
 import json
-import os
 import random
 import threading
 import time
@@ -25,7 +24,7 @@ from support.temporal_player import Player, payload
 from support.temporal_workload import Balancer
 
 WAITING = "RaftoralWaitsFor IS NOT NULL"
-RUN_COUNT = int(os.environ.get("RAFTORAL_LIMITED_RUNS", "90"))
+RUN_COUNT = 90
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""The node's page in headless Chromium. RAFTORAL_PAGE=FOLDER takes all files but index.html from there instead of the program."""
+"""The node's page in headless Chromium. `--with=page=FOLDER` takes all files but index.html from there instead of the program."""
 
 import os
 import pathlib
@@ -9,6 +9,7 @@ import urllib.parse
 
 from playwright.sync_api import expect, sync_playwright
 
+from support import run_options
 from support.nodes import PATIENCE
 
 VIEWS = ["overview", "workflows", "queues", "schedules", "batches", "cluster"]
@@ -43,7 +44,7 @@ class Tab:
         self.page.on("console", lambda message: message.type == "error" and self.errors.append(message.text))
         self.page.on("pageerror", lambda error: self.errors.append(error.stack))
         self.page.on("request", lambda request: self.requests.append(request.url))
-        if folder := os.environ.get("RAFTORAL_PAGE"):
+        if folder := run_options.value("page"):
 
             def serve(route):
                 route.fulfill(path=pathlib.Path(folder, route.request.url.rpartition("/")[2]))

@@ -1,12 +1,11 @@
 """Random workflows of a real worker fail at random steps, and are repaired. A ledger of their effects judges the previews.
 
-RAFTORAL_REPAIRED_COUNT and RAFTORAL_REPAIRED_SEED choose the workflows.
+`--seed` chooses the first workflow.
 """
 
 import asyncio
 import collections
 import logging
-import os
 import random
 import re
 
@@ -17,11 +16,12 @@ from temporalio.client import Client, WorkflowFailureError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
 from functions import repaired_functions
+from support import run_options
 from support.nodes import PATIENCE
 from workflow_features import generated_workflows as flows
 
-COUNT = int(os.environ.get("RAFTORAL_REPAIRED_COUNT", "40"))
-SEED = int(os.environ.get("RAFTORAL_REPAIRED_SEED", "0"))
+COUNT = run_options.size(40, full=1_000)
+SEED = run_options.seed(0)
 
 
 def listed(plan, *effects):
@@ -150,7 +150,7 @@ async def run_trials(node, sdk):
             try:
                 return await asyncio.wait_for(Trial(client, repairs, seed, sdk).run(), PATIENCE)
             except Exception as error:
-                error.add_note(f"RAFTORAL_REPAIRED_SEED={seed} RAFTORAL_REPAIRED_COUNT=1 repeats the workflow")
+                error.add_note(f"--seed={seed} begins with this workflow")
                 raise
 
     code = {"workflows": [flows.Interpreter], "activities": [flows.perform], "workflow_runner": UnsandboxedWorkflowRunner()}

@@ -3,6 +3,10 @@
 # BUILT is the folder of the programs, and FLAGS has further flags for a benchmark in Python.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+for name in "${!RAFTORAL_BENCH_@}"; do
+    echo "bench: unset $name, and pass FLAGS=\"--seconds 1 --rounds 1\" or SCALE=0.1 instead" >&2
+    exit 64
+done
 built=${BUILT:-.build/release}
 read -ra flags <<<"${FLAGS:-}"
 read -ra rows <<<"${ROWS:-}"
@@ -35,11 +39,11 @@ case ${1:-} in
     peers) ## each product with its own SDKs: Restate, DBOS, Temporal on PostgreSQL; ROWS="go python failover"
         install_peers
         measure throughput.compare "${rows[@]}" ;;
-    functions) ## durable functions beside DBOS and a release; SDK=0.5.0, FORMER=PROGRAM, ROWS=python, FLAGS="--cases ten --nodes 1"
+    functions) ## durable functions beside DBOS and a release; SDK=0.6.0, FORMER=PROGRAM, ROWS=python, FLAGS="--cases ten --nodes 1"
         install_peers
         scripts/packaging/build-typescript.sh
         measure throughput.function_rates ${SDK:+--release "$SDK"} "${former[@]}" "${rows[@]}" ;;
-    objects) ## writes of objects beside a function, and 1,000,000 idle keys; SDK=0.5.0, FORMER=PROGRAM, ROWS="python idle", SCALE=0.1
+    objects) ## writes of objects beside a function, and 1,000,000 idle keys; SDK=0.6.0, FORMER=PROGRAM, ROWS="python idle", SCALE=0.1
         scripts/packaging/build-typescript.sh
         measure throughput.object_rates ${SDK:+--release "$SDK"} "${scale[@]}" "${former[@]}" "${rows[@]}" ;;
     map) ## ctx.map over 20,000 and 200,000 items: time and the worker's memory; ROWS="python typescript", SCALE=0.1
@@ -72,8 +76,8 @@ case ${1:-} in
     cluster) ## replicated writes, reads, failover and start, compared with etcd; ROWS="writes reads single"
         scripts/deps.sh etcd-server etcd-client
         measure replication.cluster "${rows[@]}" ;;
-    durability) ## a start with a million ended runs, and a follower that is 1 GiB behind (minutes, some GiB of disk)
-        measure replication.durability ;;
+    durability) ## a start with a million ended runs, and a follower that is 1 GiB behind (minutes, some GiB of disk); SCALE=0.1
+        measure replication.durability "${scale[@]}" "${rows[@]}" ;;
     scale) ## the busiest node of 1, 2 and 4 groups (2 minutes)
         measure replication.scale ;;
     signals) ## 500 signals to one workflow, in one group and across shards (1 minute)

@@ -187,9 +187,11 @@ def add_rows(parser: argparse.ArgumentParser, rows: Collection[str]) -> None:
 
 def isolate() -> None:
     """Runs this program again in a network namespace that has only loopback. There SIGTERM unwinds, so that servers end, too."""
-    if os.environ.get("RAFTORAL_BENCH_INSIDE") != "1":
-        command = ["unshare", "-rn", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, *sys.orig_argv[1:]]
-        os.execvpe("unshare", command, {**os.environ, "RAFTORAL_BENCH_INSIDE": "1"})
+    # Python accepts any name after -X.
+    mark = "-Xisolated"
+    if sys.orig_argv[1] != mark:
+        command = ["unshare", "-rn", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, mark, *sys.orig_argv[1:]]
+        os.execvp("unshare", command)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
 
 

@@ -1,5 +1,5 @@
 """`make bench NAME=cluster`: replicated writes and linearizable reads of three nodes, beside three etcd servers on the same
-disk, both driven by h2load, in alternation. RAFTORAL_BENCH_SECONDS for each measurement (default 5). Arguments select rows."""
+disk, both driven by h2load, in alternation. Arguments select rows."""
 
 import argparse
 import os
@@ -15,11 +15,9 @@ import sys
 import tempfile
 import time
 
+from harness.effort import EFFORT, parse_with_effort
 from harness.measure import PROGRAMS, ROOT, Load, Server, add_rows, body, field, frame, print_circumstances, table, wait_until
 
-SECONDS = int(os.environ.get("RAFTORAL_BENCH_SECONDS", "5"))
-ROUNDS = int(os.environ.get("RAFTORAL_BENCH_ROUNDS", "2"))
-FAILOVERS = int(os.environ.get("RAFTORAL_BENCH_FAILOVERS", "7"))
 SETTINGS = [(1, 1), (8, 16), (32, 32)]
 ROWS = ["reads", "writes", "memory", "failover", "start", "single"]
 OURS = PROGRAMS / "raftoral"
@@ -50,7 +48,8 @@ class Cluster:
     def cpu_seconds(self):
         return sum(server.cpu_seconds for server in self.servers)
 
-    def load(self, path, data, setting, at, seconds=SECONDS):
+    def load(self, path, data, setting, at, seconds=None):
+        seconds = seconds or EFFORT.seconds
         before = self.cpu_seconds
         load = Load(f"http://127.0.0.1:{self.ports[at]}{path}", *setting, seconds=seconds, data=body(data))
         assert load.failed == 0, f"{self.name}: {load.failed} requests failed"
@@ -228,8 +227,8 @@ def failovers(cluster, signal_number):
     import grpc
 
     times = []
-    for number in range(FAILOVERS):
-        progress(f"{cluster.name}: {signal_number.name}, {number + 1} of {FAILOVERS}")
+    for number in range(EFFORT.failovers):
+        progress(f"{cluster.name}: {signal_number.name}, {number + 1} of {EFFORT.failovers}")
         leader = cluster.leader()
         other = (leader + 1 + random.randrange(2)) % 3
         channel = grpc.insecure_channel(f"127.0.0.1:{cluster.ports[other]}")
@@ -271,7 +270,7 @@ def three_nodes(clusters, rows):
         rates(clusters, rows)
     if "failover" in rows:
         for signal_number, target in [(signal.SIGKILL, "< 0.4"), (signal.SIGSTOP, "< 1.2")]:
-            what = f"{signal_number.name} of the leader to the next write (s): median of {FAILOVERS}, range"
+            what = f"{signal_number.name} of the leader to the next write (s): median of {EFFORT.failovers}, range"
             others.append([what, target, *(failovers(cluster, signal_number) for cluster in clusters)])
     return others
 
@@ -279,7 +278,7 @@ def three_nodes(clusters, rows):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     add_rows(parser, ROWS)
-    rows = parser.parse_args().rows
+    rows = parse_with_effort(parser, rounds=2).rows
     print_circumstances("Begin")
     with tempfile.TemporaryDirectory(dir=ROOT / ".build") as directory:
         clusters = [Raftoral(directory)]
@@ -314,9 +313,9 @@ def single(directory):
         time.sleep(2)
         rounds = []
         # The disk's speed drifts, so each round has its own floor.
-        for _ in range(ROUNDS):
+        for _ in range(EFFORT.rounds):
             fsync, trip = probe_floor(directory)
-            p50 = Load(url, 1, 1, seconds=SECONDS, data=put).percentile(0.5)
+            p50 = Load(url, 1, 1, seconds=EFFORT.seconds, data=put).percentile(0.5)
             rounds.append((p50 / (fsync + trip), p50, fsync, trip))
         ratio, p50, fsync, trip = statistics.median_high(rounds)
         return [f"one node, -c 1 -m 1: p50 {p50} µs ÷ (fdatasync {fsync:.0f} µs + round trip {trip:.0f} µs)", "≤ 1.5",
@@ -334,9 +333,9 @@ def rates(clusters, rows):
 
     def compare(kind, setting, request):
         work, loads = f"{kind} -c {setting[0]} -m {setting[1]}", {cluster: [] for cluster in clusters}
-        for number in range(ROUNDS):
+        for number in range(EFFORT.rounds):
             for cluster in clusters:
-                progress(f"round {number + 1} of {ROUNDS}, {work}, {cluster.name}")
+                progress(f"round {number + 1} of {EFFORT.rounds}, {work}, {cluster.name}")
                 loads[cluster].append(cluster.load(*request(cluster), setting, cluster.leader()))
         best = {cluster: max(found, key=lambda load: load.rate) for cluster, found in loads.items()}
         for cluster in clusters:

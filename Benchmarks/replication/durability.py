@@ -1,7 +1,7 @@
 """`make bench NAME=durability`: the start of a node with a million ended runs and ten thousand running ones, and a follower
-that is 1 GiB behind: what the cluster still does while it catches up. RAFTORAL_BENCH_ENDED, RAFTORAL_BENCH_RUNNING and
-RAFTORAL_BENCH_BEHIND_MIB make it smaller."""
+that is 1 GiB behind: what the cluster still does while it catches up."""
 
+import argparse
 import asyncio
 import json
 import os
@@ -9,18 +9,14 @@ import signal
 import sqlite3
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 import urllib.request
 
-from harness.measure import ROOT, Load, Server, body, field, frame, print_circumstances, table, wait_until
+from harness.measure import ROOT, Load, Server, add_rows, body, field, frame, print_circumstances, table, wait_until
 
 from replication import cluster as peers
 
-ENDED = int(os.environ.get("RAFTORAL_BENCH_ENDED", "1000000"))
-RUNNING = int(os.environ.get("RAFTORAL_BENCH_RUNNING", "10000"))
-BEHIND = int(os.environ.get("RAFTORAL_BENCH_BEHIND_MIB", "1024"))
 START = "/raftoral.WorkflowService/StartWorkflow"
 PROGRAM = peers.OURS
 
@@ -58,7 +54,7 @@ def start_runs(port, admin, kind, value, count):
         Load(url, 8, 16, requests=int(min(50_000, count - done)), data=data)
 
 
-def is_quiet(admin):
+def is_quiet(admin, running_count):
     """All that run are in hand, and nothing happens within a second."""
     def look():
         metrics = Metrics(admin)
@@ -67,7 +63,7 @@ def is_quiet(admin):
 
     before = look()
     time.sleep(1)
-    return before[0] == RUNNING and look() == before
+    return before[0] == running_count and look() == before
 
 
 def count_in_backup(port, directory):
@@ -80,7 +76,7 @@ def count_in_backup(port, directory):
     return rows
 
 
-def restarts(directory):
+def restarts(directory, ended_count, running_count):
     data = os.path.join(directory, "many-runs")
     port, admin = peers.free_ports(2)
     command = [*peers.single_node("raftoral", data, port), "--admin-address", f"127.0.0.1:{admin}"]
@@ -101,15 +97,15 @@ def restarts(directory):
     try:
         wait_until("the node is ready", is_ready)
         began = time.perf_counter()
-        start_runs(port, admin, b"ping_pong", {"message": "ping"}, ENDED)
+        start_runs(port, admin, b"ping_pong", {"message": "ping"}, ended_count)
         ended_within = time.perf_counter() - began
         order = {"orderID": "order", "items": ["apple"], "amountCents": 100, "waitMilliseconds": 86_400_000}
-        start_runs(port, admin, b"process_order", order, RUNNING)
-        wait_until("all runs have ended or wait for their timers", lambda: is_quiet(admin), within=600)
+        start_runs(port, admin, b"process_order", order, running_count)
+        wait_until("all runs have ended or wait for their timers", lambda: is_quiet(admin, running_count), within=600)
         memory = [server.resident_kibibytes / 1024]
         counts = count_in_backup(port, directory)
         print(f"in the backup, runs by status: {counts}; the ended ones were made in {ended_within:.0f} s", flush=True)
-        assert sum(counts.values()) >= ENDED + RUNNING, counts
+        assert sum(counts.values()) >= ended_count + running_count, counts
         size = sum(os.path.getsize(os.path.join(where, name)) for where, _, names in os.walk(data) for name in names)
         writes, readies, resumed = [], [], []
         for number in range(3):
@@ -123,13 +119,13 @@ def restarts(directory):
             while not is_ready():
                 assert time.perf_counter() - began < 120, "the node does not become ready"
             readies.append(time.perf_counter() - began)
-            wait_until("all runs wait for their timers again", lambda: is_quiet(admin))
+            wait_until("all runs wait for their timers again", lambda: is_quiet(admin, running_count))
             resumed.append(time.perf_counter() - began)
             memory.append(server.resident_kibibytes / 1024)
     finally:
         server.end()
     return [
-        [f"{ENDED:,} ended and {RUNNING:,} running runs: kill -9, exec to the first durable write (s), of 3", "< 3",
+        [f"{ended_count:,} ended and {running_count:,} running runs: kill -9, exec to the first durable write (s), of 3", "< 3",
          peers.spread(writes)],
         ["… to /readyz (s)", "< 3", peers.spread(readies)],
         ["… until all running ones are resumed, and a second of quiet (s)", "", peers.spread(resumed)],
@@ -169,8 +165,9 @@ async def fill(address, count, keys, value):
         await asyncio.gather(*(work() for _ in range(64)))
 
 
-def catch_up(directory, keys, name):
+def catch_up(directory, keys, mebibytes):
     """The writes of a cluster with a follower away, with it catching up, and with it back."""
+    name = f"{mebibytes} MiB behind, {keys:,} values of 64 KiB"
     ours = peers.Raftoral(os.path.join(directory, name))
     os.mkdir(ours.directory)
     try:
@@ -181,7 +178,7 @@ def catch_up(directory, keys, name):
         process = ours.servers[behind].process
         process.send_signal(signal.SIGKILL)
         process.wait()
-        count = BEHIND * 16
+        count = mebibytes * 16
         asyncio.run(fill(f"127.0.0.1:{ours.ports[leader]}", count, min(keys, count), os.urandom(64 << 10)))
 
         url, data = f"http://127.0.0.1:{ours.ports[leader]}{ours.put_path}", body(ours.put_body)
@@ -222,16 +219,21 @@ def catch_up(directory, keys, name):
 
 
 def main():
-    parts = sys.argv[1:] or ["restart", "behind"]
+    parser = argparse.ArgumentParser(description=__doc__)
+    add_rows(parser, ["restart", "behind"])
+    parser.add_argument("--scale", type=float, default=1, help="multiplies the runs and the bytes")
+    arguments = parser.parse_args()
+    parts = arguments.rows
+    ended_count, running_count, mebibytes = (max(1, round(full * arguments.scale)) for full in (1_000_000, 10_000, 1024))
     print_circumstances("Begin")
     with tempfile.TemporaryDirectory(dir=ROOT / ".build") as directory:
         if "restart" in parts:
-            rows = restarts(directory)
+            rows = restarts(directory, ended_count, running_count)
             table(["what", "target", "raftoral"], rows)
             print(flush=True)
         if "behind" in parts:
-            rows = catch_up(directory, 100, f"{BEHIND} MiB behind, 100 values of 64 KiB")
-            rows += catch_up(directory, 8_000, f"{BEHIND} MiB behind, 8,000 values of 64 KiB")
+            rows = catch_up(directory, 100, mebibytes)
+            rows += catch_up(directory, 8_000, mebibytes)
             table(["writes/s at -c 8 -m 16 (the target is 0.8)", "follower away", "catching up", "back", "÷ back",
                    "seconds"], rows)
     print_circumstances("\nEnd")

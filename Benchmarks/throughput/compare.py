@@ -12,13 +12,14 @@ import time
 from collections.abc import Callable
 from functools import partial
 
+from harness.effort import EFFORT, parse_with_effort
 from harness.measure import PROGRAMS, add_rows, isolate, print_circumstances
 from harness.temporal_load import ALLOW_OPEN, AT_ONCE, build_load, load
 
 from throughput.peer_servers import POSTGRESQL_FLAGS, restate, temporal_on_postgresql
 from throughput.sdk_workers import go_worker, measure_worker, python_worker, typescript_worker
 from throughput.workflow_servers import Running, postgresql, raftoral
-from throughput.workflows import DBOS, OURS, ROUNDS, SECONDS, TIMES, Figures, Systems, alternate, report, run_rows
+from throughput.workflows import DBOS, OURS, TIMES, Figures, Systems, alternate, report, run_rows
 
 RESTATE, TEMPORAL = "Restate", "Temporal on PostgreSQL"
 # DBOS is faster with this number than with 100.
@@ -40,7 +41,7 @@ def generator(folder: pathlib.Path, _: list[str]) -> None:
     program = build_load(folder)
 
     def measure(name: str, running: Running) -> Figures:
-        return load(program, running.address, running.pids, SECONDS, 3, options=ALLOW_OPEN if name == TEMPORAL else ())
+        return load(program, running.address, running.pids, EFFORT.seconds, 3, options=ALLOW_OPEN if name == TEMPORAL else ())
 
     rounds = alternate({name: servers(folder)[name] for name in (OURS, TEMPORAL)}, measure)
     report(rounds, {"rate": "workflows/s", "p50": TIMES["p50"], "p99": TIMES["p99"]})
@@ -55,7 +56,7 @@ def with_sdk(worker: Worker, shapes: list[tuple[int, int]], folder: pathlib.Path
         cases |= {DBOS: (DBOS, "dbos"), f"{OURS}, without an SDK": (OURS, "bare")}
 
     def measure(step_count: int, at_once: int, name: str, running: Running) -> Figures:
-        return measure_worker(worker(cases[name][1]), running, step_count, DBOS_AT_ONCE if name == DBOS else at_once, SECONDS)
+        return measure_worker(worker(cases[name][1]), running, step_count, DBOS_AT_ONCE if name == DBOS else at_once, EFFORT.seconds)
 
     for step_count, at_once in shapes:
         rounds = alternate(
@@ -105,9 +106,9 @@ def main() -> int:
         "--mode", action="append", choices=["default", "plain", "eager", "tuned", "local"],
         help="the settings of Temporal's SDKs, as sdk_workers.py describes them; may be repeated (default: default and tuned)",
     )  # fmt: skip
-    arguments = parser.parse_args()
+    arguments = parse_with_effort(parser)
     isolate()
-    print_circumstances(f"Raftoral and its peers, medians of {ROUNDS} rounds of {SECONDS} s")
+    print_circumstances(f"Raftoral and its peers, medians of {EFFORT.rounds} rounds of {EFFORT.seconds} s")
     return run_rows(arguments.rows, lambda row, folder: ROWS[row](folder, arguments.mode or ["default", "tuned"]))
 
 

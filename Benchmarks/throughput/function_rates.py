@@ -1,5 +1,5 @@
 """`make bench NAME=functions`: durable functions beside DBOS, and beside the SDKs and the server of a release.
-The systems take turns, in RAFTORAL_BENCH_ROUNDS rounds. Exits with 1 if a result is wrong."""
+The systems take turns. Exits with 1 if a result is wrong."""
 
 import argparse
 import dataclasses
@@ -9,6 +9,7 @@ import sys
 from contextlib import ExitStack, closing
 from functools import partial
 
+from harness.effort import EFFORT, parse_with_effort
 from harness.measure import PROGRAMS, ROOT, add_rows, isolate, print_circumstances
 from harness.temporal_load import AT_ONCE
 
@@ -16,7 +17,7 @@ from throughput.compare import servers
 from throughput.resident_workers import ResidentWorker, Work
 from throughput.sdk_workers import SOURCES, python_worker
 from throughput.workflow_servers import Running, raftoral
-from throughput.workflows import DBOS, OURS, ROUNDS, SECONDS, TIMES, Figures, Systems, alternate, number, report, run_rows
+from throughput.workflows import DBOS, OURS, TIMES, Figures, Systems, alternate, number, report, run_rows
 
 RELEASED = "release"
 # The interpreter and our program.
@@ -43,7 +44,7 @@ Variants = dict[str, tuple[list[object], pathlib.Path]]
 def unpack_release(version: str, language: str, packages: pathlib.Path) -> None:
     pattern = f"Tests/Releases/*/raftoral-{version}*.{'whl' if language == 'python' else 'tgz'}"
     if len(found := list(ROOT.glob(pattern))) != 1:
-        sys.exit(f"{len(found)} files match {pattern}: name one release that has SDKs, such as 0.5.0")
+        sys.exit(f"{len(found)} files match {pattern}: name one release that has SDKs, such as 0.6.0")
     shutil.unpack_archive(found[0], packages, "zip" if language == "python" else "gztar")
     if language == "typescript":
         (packages / "package").rename(packages / "raftoral")
@@ -126,11 +127,11 @@ def compare(arguments: argparse.Namespace, language: str, folder: pathlib.Path) 
 
 def begin_comparison(parser: argparse.ArgumentParser, title: str) -> argparse.Namespace:
     """Adds the flags of a comparison with a release, parses all, and isolates this program."""
-    parser.add_argument("--release", metavar="VERSION", help="compare with the SDKs of this release, such as 0.5.0")
+    parser.add_argument("--release", metavar="VERSION", help="compare with the SDKs of this release, such as 0.6.0")
     parser.add_argument("--former", type=pathlib.Path, metavar="PROGRAM", help="compare with this earlier raftoral program")
     parser.add_argument("--nodes", nargs="+", type=int, choices=(1, 3), help="the sizes of the clusters (default: both)")
-    parser.add_argument("--seconds", type=float, default=SECONDS, help="of each measurement (default: RAFTORAL_BENCH_SECONDS)")
-    arguments = parser.parse_args()
+    parser.add_argument("--seconds", type=float, default=EFFORT.seconds, help="of each measurement (default: %(default)s)")
+    arguments = parse_with_effort(parser, seconds=None)
     if arguments.seconds <= 0:
         parser.error("--seconds must be above 0")
     if arguments.former:
@@ -138,7 +139,7 @@ def begin_comparison(parser: argparse.ArgumentParser, title: str) -> argparse.Na
             parser.error(f"there is no program {arguments.former}")
         arguments.former = arguments.former.resolve()
     isolate()
-    print_circumstances(f"{title}, medians of {ROUNDS} rounds of {arguments.seconds:g} s")
+    print_circumstances(f"{title}, medians of {EFFORT.rounds} rounds of {arguments.seconds:g} s")
     if arguments.release or arguments.former:
         sdks, server = arguments.release or "this checkout", arguments.former or "of this checkout"
         print(f"The system '{RELEASED}' has the SDKs of {sdks} and the server {server}.")

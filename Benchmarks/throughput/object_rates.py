@@ -1,5 +1,5 @@
 """`make bench NAME=objects`: writes of objects beside a function with one step, and what idle keys cost.
-The systems take turns, in RAFTORAL_BENCH_ROUNDS rounds. Exits with 1 if a result is wrong, or idle keys exceed a bound."""
+The systems take turns. Exits with 1 if a result is wrong, or idle keys exceed a bound."""
 
 import argparse
 import pathlib

@@ -1,5 +1,5 @@
 """`make bench NAME=workers`: what the workers of Temporal's SDKs achieve and what they cost a server, beside an earlier release.
-An SDK that is not installed is skipped. RAFTORAL_BENCH_SECONDS and RAFTORAL_BENCH_ROUNDS are as in workflows.py."""
+An SDK that is not installed is skipped."""
 
 from __future__ import annotations
 
@@ -9,13 +9,14 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
+from harness.effort import EFFORT
 from harness.nodes import SMALL, Grown
 from harness.temporal_load import AT_ONCE
 from temporalio.api.workflowservice.v1 import CountWorkflowExecutionsResponse
 
 from throughput.sdk_workers import go_worker, measure_worker, python_worker
 from throughput.workflow_servers import Running, raftoral
-from throughput.workflows import OURS, SECONDS, TIMES, Figures, Workflows, alternate, main, report
+from throughput.workflows import OURS, TIMES, Figures, Workflows, alternate, main, report
 
 Worker = Callable[[str], list[object]]
 COLUMNS = {"rate": "workflows/s", **TIMES, "worker": "worker CPU ms each"}
@@ -31,7 +32,7 @@ def beside_former(
     print(f"Settings: {mode}. Activities in a workflow: {step_count}. Workflows at once: {at_once}.")
 
     def measure(_: str, running: Running) -> Figures:
-        figures = measure_worker(worker(mode), running, step_count, at_once, SECONDS)
+        figures = measure_worker(worker(mode), running, step_count, at_once, EFFORT.seconds)
         assert running.node
         indexes = re.findall(r"^raftoral_raft_applied_index\S* (\d+)", running.node.get("/metrics"), re.MULTILINE)
         count = CountWorkflowExecutionsResponse.FromString(running.node.call("CountWorkflowExecutions")).count
@@ -43,7 +44,7 @@ def beside_former(
 def light(bench: Workflows) -> None:
     def measure(_: str, running: Running) -> Figures:
         assert running.node
-        grown = Grown(bench.grow, running.node, "ended", LIGHT_RATE * SECONDS, *SMALL, "-R", LIGHT_RATE)
+        grown = Grown(bench.grow, running.node, "ended", LIGHT_RATE * EFFORT.seconds, *SMALL, "-R", LIGHT_RATE)
         return {"cpu": grown["cpu_ms_each"]}
 
     print(f"The load generator starts {LIGHT_RATE} workflows per second.")
@@ -57,7 +58,7 @@ def settings(worker: Worker, bench: Workflows) -> None:
         mode, count = cases[name]
         command = worker(mode)
         with ThreadPoolExecutor(count) as pool:
-            found = list(pool.map(lambda _: measure_worker(command, running, 1, AT_ONCE, SECONDS), range(count)))
+            found = list(pool.map(lambda _: measure_worker(command, running, 1, AT_ONCE, EFFORT.seconds), range(count)))
         return {"rate": sum(each["rate"] for each in found), "worker": sum(each["worker"] for each in found) / count}
 
     print("Each mode adds a setting to the one before; sdk_workers.py describes them.")

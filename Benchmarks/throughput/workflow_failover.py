@@ -1,16 +1,16 @@
 """How long the workflows of an ordinary Temporal worker stand still when the leader of three nodes dies by kill -9: the longest time
 without a completed workflow after each death. Client and worker are connected to a node that survives. Part of `make bench NAME=workflows`;
-RAFTORAL_BENCH_FAILOVERS deaths (default 7)."""
+its argument is the number of deaths."""
 
 from __future__ import annotations
 
 import asyncio
 import itertools
 import json
-import os
 import pathlib
 import statistics
 import subprocess
+import sys
 import tempfile
 import time
 
@@ -20,7 +20,6 @@ from temporalio.client import Client
 from temporalio.service import RPCError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
-FAILOVERS = int(os.environ.get("RAFTORAL_BENCH_FAILOVERS", "7"))
 PORTS = [7701, 7702, 7703]
 AT_ONCE = 10
 
@@ -53,11 +52,11 @@ def leader(asked: int) -> int | None:
     return ports[0] if ports else None
 
 
-async def pauses(folder: pathlib.Path) -> list[float]:
+async def pauses(folder: pathlib.Path, count: int) -> list[float]:
     servers = {port: node(folder, port, is_first=port == PORTS[0]) for port in PORTS}
     await asyncio.sleep(3)
     found: list[float] = []
-    for number in range(FAILOVERS):
+    for number in range(count):
         dying = leader(PORTS[0])
         while dying is None:
             await asyncio.sleep(0.2)
@@ -98,7 +97,7 @@ async def pauses(folder: pathlib.Path) -> list[float]:
 
 def main() -> None:
     with tempfile.TemporaryDirectory(prefix="raftoral-bench-") as folder:
-        found = sorted(asyncio.run(pauses(pathlib.Path(folder))))
+        found = sorted(asyncio.run(pauses(pathlib.Path(folder), int(sys.argv[1]))))
     cells = [f"{value * 1000:.0f}" for value in (statistics.median(found), found[0], found[-1])]
     table(["the leader dies", "median ms", "least", "most"], [[f"{len(found)} times", *cells]])
 

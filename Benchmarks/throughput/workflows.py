@@ -1,11 +1,10 @@
 """`make bench NAME=workflows`: Raftoral beside Temporal's development server, DBOS, and an earlier release. The systems take turns.
-RAFTORAL_BENCH_SECONDS for each measurement (default 5), RAFTORAL_BENCH_ROUNDS (default 3). Everything runs in a network
-namespace that has only loopback. A peer that is not installed is skipped. Exits with 1 if a row fails."""
+Everything runs in a network namespace that has only loopback. A peer that is not installed is skipped.
+Exits with 1 if a row fails."""
 
 from __future__ import annotations
 
 import argparse
-import os
 import pathlib
 import re
 import statistics
@@ -16,6 +15,7 @@ from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, ExitStack
 from functools import cached_property, partial
 
+from harness.effort import EFFORT, parse_with_effort
 from harness.measure import PROGRAMS, ROOT, add_rows, cpu_seconds, isolate, print_circumstances, table, wait_until
 from harness.nodes import SMALL, Failed, Grown, Node, build_grow, run
 from harness.temporal_load import ALLOW_OPEN, AT_ONCE, build_load, load, make_jwt
@@ -23,8 +23,6 @@ from harness.temporal_load import ALLOW_OPEN, AT_ONCE, build_load, load, make_jw
 from throughput.sdk_workers import measure_worker, python_worker
 from throughput.workflow_servers import NotInstalled, Running, development_server, postgresql, raftoral
 
-SECONDS = int(os.environ.get("RAFTORAL_BENCH_SECONDS", "5"))
-ROUNDS = int(os.environ.get("RAFTORAL_BENCH_ROUNDS", "3"))
 STEP_COUNT, STEPS_AT_ONCE = 20, 64
 # Within this time the state store begins to write what has changed.
 BATCH_SECONDS = 4
@@ -39,7 +37,7 @@ Systems = dict[str, Callable[[], AbstractContextManager[Running]]]
 def alternate(systems: Systems, measure: Callable[[str, Running], Figures]) -> dict[str, list[Figures]]:
     """Each round starts each system afresh. The order alternates, because a system gains from the memory that the last one freed."""
     rounds: dict[str, list[Figures]] = {name: [] for name in systems}
-    for turn in range(ROUNDS):
+    for turn in range(EFFORT.rounds):
         for name in list(reversed(rounds) if turn % 2 else rounds):
             # The stack ends the server after the handler, so a node does not print its log for a missing SDK.
             with ExitStack() as stack:
@@ -111,9 +109,9 @@ class Workflows:
     def rates(self) -> None:
         def measure(name: str, running: Running) -> Figures:
             if name != DEVELOPMENT:
-                return load(self.load, running.address, running.pids, SECONDS, 1)
+                return load(self.load, running.address, running.pids, EFFORT.seconds, 1)
             # A workflow of the development server takes seconds, so a steady rate takes longer to show.
-            return load(self.load, running.address, running.pids, max(10, 2 * SECONDS), 3, options=ALLOW_OPEN)
+            return load(self.load, running.address, running.pids, max(10, 2 * EFFORT.seconds), 3, options=ALLOW_OPEN)
 
         print(f"Workflows with one activity, {AT_ONCE} at once; client and worker in C.\n{CAVEAT}")
         systems: Systems = {DEVELOPMENT: partial(development_server, self.folder), **self.clusters(1, 3)}
@@ -121,7 +119,7 @@ class Workflows:
 
     def latency(self) -> None:
         def measure(_: str, running: Running) -> Figures:
-            figures = load(self.load, running.address, running.pids, SECONDS / 2, 0.5, at_once=1)
+            figures = load(self.load, running.address, running.pids, EFFORT.seconds / 2, 0.5, at_once=1)
             return figures | {"mean": 1000 / figures["rate"]}
 
         print("Workflows with one activity, one at a time. Percentiles have a resolution of 0.1 ms.")
@@ -155,7 +153,7 @@ class Workflows:
             drive(5)
             batches = node.metric("raftoral_state_batches_total")
             run("callgrind_control", "--zero", node.process.pid)
-            started = drive(max(5, 2 * SECONDS))
+            started = drive(max(5, 2 * EFFORT.seconds))
             run("callgrind_control", "--dump", node.process.pid)
             batches = node.metric("raftoral_state_batches_total") - batches
         assert batches, "the state store has written no batch, so the count lacks that work"
@@ -166,7 +164,7 @@ class Workflows:
 
     def python(self) -> None:
         def measure(name: str, running: Running) -> Figures:
-            return measure_worker(python_worker("dbos" if name == DBOS else "default"), running, 1, AT_ONCE, SECONDS)
+            return measure_worker(python_worker("dbos" if name == DBOS else "default"), running, 1, AT_ONCE, EFFORT.seconds)
 
         print(f"Workflows with one activity or step, {AT_ONCE} at once; client and worker in one Python process.\n{CAVEAT}")
         systems: Systems = {
@@ -179,11 +177,11 @@ class Workflows:
     def steps(self) -> None:
         def measure(_: str, running: Running) -> Figures:
             if running.node is None:
-                figures = measure_worker(python_worker("dbos"), running, STEP_COUNT, STEPS_AT_ONCE, SECONDS)
+                figures = measure_worker(python_worker("dbos"), running, STEP_COUNT, STEPS_AT_ONCE, EFFORT.seconds)
                 return {"rate": STEP_COUNT * figures["rate"]}
             options = ("-a", STEP_COUNT, "-c", STEPS_AT_ONCE)
             warm_up = Grown(self.grow, running.node, "steps", 10 * STEPS_AT_ONCE, *options, "-x", "warm-up")
-            grown = Grown(self.grow, running.node, "steps", round(SECONDS * warm_up["per_second"]), *options)
+            grown = Grown(self.grow, running.node, "steps", round(EFFORT.seconds * warm_up["per_second"]), *options)
             return {"rate": STEP_COUNT * grown["per_second"], "generator": grown["own_cores"]}
 
         print(f"Durable steps of Swift workflows, and of Python workflows in DBOS: {STEPS_AT_ONCE} runs of {STEP_COUNT} at once.")
@@ -198,13 +196,13 @@ class Workflows:
 
     def waking(self) -> None:
         # The default cache holds them all.
-        count = min(4_000 * SECONDS, 20_000)
+        count = min(4_000 * EFFORT.seconds, 20_000)
         print(f"Waking {count:,} waiting runs: a signal, and a workflow task with the whole history. Target: a ratio of 0.5.")
         cached: list[Figures] = []
         stored: list[Figures] = []
         with Node(self.programs[OURS], self.folder / "node", "--bootstrap") as node:
             Grown(self.grow, node, "waiting", count, *SMALL, "-u")
-            for _ in range(ROUNDS):
+            for _ in range(EFFORT.rounds):
                 # A count waits until the state store has all changes. So no work is left over, and a start applies no entries.
                 node.call("CountWorkflowExecutions")
                 cached.append(self.wake(node, count))
@@ -221,7 +219,7 @@ class Workflows:
 
     def failover(self) -> None:
         print("The longest time without a completed workflow after kill -9 of the leader of 3 nodes.")
-        print(run(sys.executable, "-m", "throughput.workflow_failover"), end="")
+        print(run(sys.executable, "-m", "throughput.workflow_failover", EFFORT.failovers), end="")
 
 
 ROWS = {
@@ -254,11 +252,11 @@ def main(rows: Mapping[str, Callable[[Workflows], None]], description: str | Non
     parser = argparse.ArgumentParser(description=description)
     add_rows(parser, rows)
     parser.add_argument("--former", type=pathlib.Path, help="an earlier raftoral program, which is measured, too")
-    arguments = parser.parse_args()
+    arguments = parse_with_effort(parser)
     if arguments.former and not arguments.former.is_file():
         parser.error(f"there is no program {arguments.former}")
     isolate()
-    print_circumstances(f"Workflows, medians of {ROUNDS} rounds of {SECONDS} s")
+    print_circumstances(f"Workflows, medians of {EFFORT.rounds} rounds of {EFFORT.seconds} s")
     if not arguments.former:
         print("No comparison with an earlier release. For one, run `make build` in its checkout, and pass FORMER=PROGRAM.")
     return run_rows(arguments.rows, lambda row, folder: rows[row](Workflows(folder, arguments.former)))

@@ -1,12 +1,14 @@
 """`make bench NAME=wire`: unary echo by h2load, of our server and of its peers, in alternation; the server on one core, the
-client on the other. RAFTORAL_BENCH_SECONDS for each measurement (default 4), RAFTORAL_BENCH_ROUNDS (default 2)."""
+client on the other."""
 
+import argparse
 import os
 import shutil
 import subprocess
 import sys
 import tempfile
 
+from harness.effort import EFFORT, parse_with_effort
 from harness.measure import (
     PROGRAMS,
     ROOT,
@@ -21,8 +23,6 @@ from harness.measure import (
     wait_until,
 )
 
-SECONDS = int(os.environ.get("RAFTORAL_BENCH_SECONDS", "4"))
-ROUNDS = int(os.environ.get("RAFTORAL_BENCH_ROUNDS", "2"))
 SETTINGS = [(1, 1), (10, 10), (10, 100)]
 SERVER_CORE, CLIENT_CORE = "0", "1"
 OURS = PROGRAMS / "grpc-echo-server"
@@ -54,10 +54,10 @@ class Peer:
             kind = {"data": data, "grpc": True} if self.posts else {"grpc": False}
             Load(url, 1, 1, requests=100, cores=CLIENT_CORE, **kind)
             before = server.cpu_seconds
-            load = Load(url, *setting, seconds=SECONDS, cores=CLIENT_CORE, **kind)
+            load = Load(url, *setting, seconds=EFFORT.seconds, cores=CLIENT_CORE, **kind)
             assert load.failed == 0, f"{self.name}: {load.failed} requests failed"
             # The second of warm-up is served too.
-            load.cpu = (server.cpu_seconds - before) / max(1, load.rate * (SECONDS + 1)) * 1e6
+            load.cpu = (server.cpu_seconds - before) / max(1, load.rate * (EFFORT.seconds + 1)) * 1e6
             self.results[setting].append(load)
             self.resident = max(self.resident, server.resident_kibibytes)
         finally:
@@ -88,10 +88,10 @@ def peers(directory):
 
 def unary(directory):
     data, all_peers = body(frame(MESSAGE)), peers(directory)
-    for round_number in range(ROUNDS):
+    for round_number in range(EFFORT.rounds):
         for setting in SETTINGS:
             for peer in all_peers:
-                print(f"… round {round_number + 1} of {ROUNDS}, -c {setting[0]} -m {setting[1]}, {peer.name}",
+                print(f"… round {round_number + 1} of {EFFORT.rounds}, -c {setting[0]} -m {setting[1]}, {peer.name}",
                       file=sys.stderr, flush=True)
                 peer.measure(setting, data)
     ours = all_peers[0]
@@ -103,7 +103,7 @@ def unary(directory):
                 f"-c {setting[0]} -m {setting[1]}", peer.name, f"{load.rate:,.0f}", f"{load.cpu:.2f}",
                 load.percentile(0.5), load.percentile(0.99), f"{peer.resident / 1024:.0f}", f"{own.rate / load.rate:.2f}",
                 f"{load.cpu / own.cpu:.2f}"])
-    print(f"\nUnary echo of {len(MESSAGE)} bytes, the best of {ROUNDS} rounds of {SECONDS} s")
+    print(f"\nUnary echo of {len(MESSAGE)} bytes, the best of {EFFORT.rounds} rounds of {EFFORT.seconds} s")
     table(["setting", "server", "requests/s", "CPU µs", "p50 µs", "p99 µs", "MiB", "ours ÷ it", "its CPU ÷ ours"], rows)
 
 
@@ -114,7 +114,7 @@ def stream():
     server = Server("raftoral", [OURS], cores=SERVER_CORE, stdout=subprocess.PIPE).read_port()
     try:
         url = f"http://127.0.0.1:{server.port}/bench.Echo/Stream"
-        load = max((Load(url, 1, 1, requests=50, data=data, cores=CLIENT_CORE) for _ in range(ROUNDS)),
+        load = max((Load(url, 1, 1, requests=50, data=data, cores=CLIENT_CORE) for _ in range(EFFORT.rounds)),
                    key=lambda load: load.rate)
         assert load.failed == 0 and load.count == 50
     finally:
@@ -134,6 +134,7 @@ def instructions():
     print(f"Instructions per request, -c 10 -m 10: {instructions_per_request(OURS, drive):,.0f}")
 
 
+parse_with_effort(argparse.ArgumentParser(description=__doc__), seconds=4, rounds=2)
 print_circumstances("Begin")
 with tempfile.TemporaryDirectory() as directory:
     unary(directory)

@@ -1,7 +1,8 @@
 import RaftoralBase
-import RaftoralStorage
 import RaftoralStorageTesting
 import XCTest
+
+@testable import RaftoralStorage
 
 final class DataDirectoryTests: XCTestCase {
     private let identity = NodeIdentity(
@@ -105,6 +106,18 @@ final class DataDirectoryTests: XCTestCase {
             guard case StorageError.damaged(file: "/data/identity", _, _) = $0 else { return XCTFail("\($0)") }
         }
         XCTAssertNoThrow(try disk.lock("/data/lock"), "a refused directory is not kept locked")
+    }
+
+    func test_anIdentityOfVersion1HasTheFirstGeneration() throws {
+        let written = IdentityFile.encoded(KeptIdentity(identity: identity, generation: 0))
+        XCTAssertEqual(written[8], 2)
+        // Version 1 lacks the 4 bytes of the generation.
+        var bytes = Array(written.dropLast(4))
+        bytes[8] = 1
+        bytes[12] -= 4
+        XCTAssertEqual(
+            try IdentityFile.decoded(withChecksum(bytes), path: "identity"),
+            KeptIdentity(identity: identity, generation: 0))
     }
 
     func test_anIdentityOfANewerVersionIsRefusedByName() throws {

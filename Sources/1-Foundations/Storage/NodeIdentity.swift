@@ -49,7 +49,7 @@ enum IdentityFile {
     static let name = "identity"
     static let temporaryName = "identity.new"
     static let magic: [UInt8] = Array("RAFTOIDN".utf8)
-    /// 2 adds the generation, and is written where there is one: without it, earlier programs can read the file.
+    /// 2 adds the generation.
     static let version: UInt32 = 2
     /// The file `identity`. A larger one is not read.
     static let byteCountMax: UInt64 = 1 << 20
@@ -64,11 +64,11 @@ enum IdentityFile {
         payload.append(text: identity.advertisedAddress)
         payload.append(varint: UInt64(identity.groups.count))
         for group in identity.groups { payload.append(fixed: group.rawValue) }
-        if kept.generation > 0 { payload.append(fixed: kept.generation) }
+        payload.append(fixed: kept.generation)
 
         var file = ByteWriter()
         for byte in magic { file.append(byte) }
-        file.append(fixed: kept.generation > 0 ? version : 1)
+        file.append(fixed: version)
         file.append(fixed: UInt32(payload.bytes.count))
         for byte in payload.bytes { file.append(byte) }
         file.append(fixed: crc32c(file.bytes))

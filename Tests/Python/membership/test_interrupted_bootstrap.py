@@ -18,9 +18,9 @@ def crc32c(data):
 
 def without_groups(identity):
     """The identity file as it was before the groups had begun: `IdentityFile`."""
-    payload = identity[HEADER_BYTE_COUNT:-4]
+    payload, generation = identity[HEADER_BYTE_COUNT:-8], identity[-8:-4]
     assert payload[-8 * GROUP_COUNT - 1] == GROUP_COUNT
-    payload = payload[: -8 * GROUP_COUNT - 1] + b"\0"
+    payload = payload[: -8 * GROUP_COUNT - 1] + b"\0" + generation
     file = identity[:12] + struct.pack("<I", len(payload)) + payload
     return file + struct.pack("<I", crc32c(file))
 

@@ -38,7 +38,7 @@ struct StateChecksums: Sendable {
             guard try database.hasTable(table.name) else { continue }
             // A sum does not depend on the order of the rows.
             try database.each("SELECT * FROM \(rows)", []) { table.checksum &+= UInt64($0.checksum) }
-            // A replica that was restored without answers has no such table, and another one may have an empty one.
+            // A node of release 0.6.0 gets this table with its first answer, and reports no empty one.
             if table.name != "message_answers" || table.checksum != 0 { result.tables.append(table) }
         }
         try addRuns(to: &result, database)

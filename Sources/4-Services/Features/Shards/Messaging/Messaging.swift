@@ -7,12 +7,19 @@ import RaftoralWorkflows
 
 /// Carries messages between the shards of a namespace, and stores the answers that this group has given.
 package final class Messaging: Feature {
-    /// The table comes with the first answer, so that the stores of a rolling upgrade stay as release 0.3.0 knows them.
-    package static var tables: Tables { Tables(creation: "", removal: "DROP TABLE IF EXISTS message_answers;") }
+    package static var tables: Tables {
+        Tables(
+            creation: """
+                CREATE TABLE IF NOT EXISTS message_answers (
+                    namespace INTEGER, sender INTEGER, id INTEGER, answer BLOB NOT NULL,
+                    PRIMARY KEY (namespace, sender, id)) WITHOUT ROWID;
+                """, removal: "DELETE FROM message_answers;")
+    }
+
     package static var runIndex: (any RunIndex.Type)? { MessageRow.self }
 
     package init(_ stored: StoredState?, in engine: ExecutionMachine) throws {
-        guard let database = stored?.database, try database.hasTable("message_answers") else { return }
+        guard let database = stored?.database else { return }
         try database.each("SELECT answer FROM message_answers") {
             engine.answers.restore(try StoredAnswer(stored: $0.bytes(0)))
         }
@@ -30,17 +37,7 @@ package final class Messaging: Feature {
     }
 
     package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
-        let changed = engine.answers.takeChanged(isWhole: batch.replacesMachine)
-        guard !changed.isEmpty else { return }
-        batch.perform { database throws(StorageError) in
-            try database.run(
-                """
-                CREATE TABLE IF NOT EXISTS message_answers (
-                    namespace INTEGER, sender INTEGER, id INTEGER, answer BLOB NOT NULL,
-                    PRIMARY KEY (namespace, sender, id)) WITHOUT ROWID
-                """)
-        }
-        for key in changed {
+        for key in engine.answers.takeChanged(isWhole: batch.replacesMachine) {
             let values: [StateValue] = [.int(key.namespace), .number(key.senderHash), .integer(key.id)]
             if let answer = engine.answers.all[key] {
                 batch.execute(

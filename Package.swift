@@ -8,22 +8,22 @@ let imports: KeyValuePairs = [
     "1-Foundations/Telemetry": "Logging Glibc Synchronization",
     "1-Foundations/Raft": "",
     "1-Foundations/Storage": "Raft CSQLite CChecksum CZstd Glibc",
-    "1-Foundations/Transport": "CNGHTTP2 CHTTPParser COpenSSLShims CZlib Glibc",
+    "1-Foundations/Transport": "CNGHTTP2 CHTTPParser COpenSSLShims CZlib FoundationEssentials Glibc",
     "1-Foundations/Reactor": "CUV CUVShims CCurlShims Glibc Synchronization",
     "1-Foundations/Protobuf": "CProtobuf Glibc",
     "Generated/Messages": "Protobuf Raft CProtobuf CMessages",
     "Generated/TemporalMessages": "Protobuf CProtobuf CTemporalMessages",
     "Generated/EngineMessages": "Protobuf TemporalMessages CProtobuf CTemporalMessages CEngineMessages",
     "Generated/OperatorMessages": "Protobuf TemporalMessages CProtobuf CTemporalMessages",
-    "2-Server/Access": "Transport Messages CSignatureShims Glibc",
-    "2-Server/ObjectStores": "Transport Access Reactor COpenSSL FoundationEssentials Glibc",
+    "2-Server/Access": "Transport Messages CSignatureShims FoundationEssentials Glibc",
+    "2-Server/ObjectStores": "Transport Access Reactor COpenSSL CExpat FoundationEssentials Glibc",
     "2-Server/ClusterClient": "Transport Protobuf Messages",
     "2-Server/Router": "Transport Protobuf Messages Access",
     "2-Server/Cluster":
         "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Synchronization",
     "2-Server/Archive": "Raft Storage Protobuf Messages Access ClusterClient Cluster CArchiveShims CZstd",
     "2-Server/ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
-    "2-Server/Web": "Storage Transport Messages Access ProtoJSON Router ClusterClient Cluster Page Glibc",
+    "2-Server/Web": "Storage Transport Messages Access ProtoJSON Router ClusterClient Cluster Page FoundationEssentials Glibc",
     "2-Server/Audit": "Transport Protobuf Messages Access ProtoJSON Router Cluster Reactor",
     "3-StateMachine/Model": "Messages",
     "3-StateMachine/Engine": "Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model",
@@ -32,7 +32,8 @@ let imports: KeyValuePairs = [
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck Glibc",
     "4-Services/Features":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows",
-    "4-Services/Migrations": "Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows",
+    "4-Services/Migrations":
+        "Raft Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows",
     "4-Services/Node":
         "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Model Runtime Engine Router Cluster Archive Workflows Features Migrations",
     "5-Libraries/Raftoral":
@@ -51,7 +52,6 @@ let imports: KeyValuePairs = [
     "7-Simulation/Auditor": "Transport Protobuf TemporalMessages OperatorMessages",
     "7-Simulation/Simulator":
         "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Router Workflows Node Web Transfer Auditor Foundation Glibc",
-    "7-Simulation/SimulatorName": "Simulator",
     "7-Simulation/SimulatorCommand": "Simulator Arguments Foundation",
 ]
 
@@ -121,8 +121,7 @@ func module(_ folder: String, _ allowed: String) -> Target {
         return program(name, path, allowed)
     }
     let common = ["Base": "", "Telemetry": "Base "][module] ?? "Base Telemetry "
-    // `Simulator` is the name that the simulator had in release 0.1.0.
-    let name = module == "SimulatorName" ? "Simulator" : targetName(module)
+    let name = targetName(module)
     return .target(name: name, dependencies: dependencies(common + allowed), path: path, swiftSettings: strict)
 }
 
@@ -155,7 +154,7 @@ let package = Package(
         // A node as a service of swift-service-lifecycle.
         .library(name: "RaftoralLifecycle", targets: ["RaftoralLifecycle"]),
         // Whole clusters over virtual time, with crashes and lost messages: docs/internals/simulator.md.
-        .library(name: "RaftoralSimulator", targets: ["RaftoralSimulator", "Simulator"]),
+        .library(name: "RaftoralSimulator", targets: ["RaftoralSimulator"]),
         .executable(name: "raftoral", targets: ["raftoral"]),
     ],
     // Each adds API for one package. Without them, a build fetches nothing: docs/swift/embedding.md.
@@ -180,6 +179,7 @@ let package = Package(
         library("COpenSSL", pkgConfig: "openssl", debian: "libssl-dev"),
         library("CZlib", pkgConfig: "zlib", debian: "zlib1g-dev"),
         library("CZstd", pkgConfig: "libzstd", debian: "libzstd-dev"),
+        library("CExpat", pkgConfig: "expat", debian: "libexpat1-dev"),
         // It has no file for pkg-config.
         .systemLibrary(name: "RaftoralCHTTPParser", path: "CSystemShims/CHTTPParser"),
         shims("CSystemShims/CUVShims", "CUV"),
@@ -198,6 +198,7 @@ let package = Package(
         // The programs of docs/swift/embedding.md.
         program("greeter", "Examples/Greeter", "Raftoral"),
         program("caller", "Examples/Caller", "Raftoral"),
+        program("heartbeat", "Examples/Heartbeat", "Raftoral"),
         // The program of docs/tutorials/swift.md.
         program("payroll", "Examples/Payroll", "Raftoral"),
         // The program of docs/swift/workflows.md.

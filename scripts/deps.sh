@@ -8,8 +8,8 @@ set -euo pipefail
 # Release builds link jemalloc. procps serves swift-build.sh.
 needed=(libuv1-dev:uv.h libnghttp2-dev:nghttp2/nghttp2.h libprotobuf-c-dev:protobuf-c/protobuf-c.h libssl-dev:openssl/ssl.h
     libsqlite3-dev:sqlite3.h libhttp-parser-dev:http_parser.h zlib1g-dev:zlib.h libzstd-dev:zstd.h libcurl4-openssl-dev:curl/curl.h
-    libjemalloc-dev:libjemalloc_pic.a tzdata:/usr/share/zoneinfo/UTC pkg-config:pkg-config binutils:ld curl:curl procps:pgrep
-    python3:python3 protobuf-compiler:protoc protobuf-c-compiler:protoc-c)
+    libexpat1-dev:expat.h libjemalloc-dev:libjemalloc_pic.a tzdata:/usr/share/zoneinfo/UTC pkg-config:pkg-config binutils:ld curl:curl
+    procps:pgrep python3:python3 protobuf-compiler:protoc protobuf-c-compiler:protoc-c)
 
 install_missing() { # PACKAGE…
     local package log missing=() as_root=()

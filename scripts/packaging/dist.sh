@@ -24,6 +24,7 @@ archive libuv -l:$libuv -lpthread -ldl -lrt
 archive sqlite3 -l:libsqlite3.a -lm -l:libz.a
 archive zlib -l:libz.a
 archive libzstd -l:libzstd.a
+archive expat -l:libexpat.a
 archive libprotobuf-c -l:libprotobuf-c.a
 # Debian 13 builds OpenSSL with compression.
 archive openssl -l:libssl.a -l:libcrypto.a -l:libz.a -l:libzstd.a -ldl -lpthread

@@ -49,7 +49,7 @@ def test_the_debian_package_has_what_its_units_name(packages, program):
     # The operator writes the file of each instance of `raftoral@`.
     assert set(re.findall(r"/etc/\S+\.conf\b", units)) == {*(root / "DEBIAN/conffiles").read_text().split(), "/etc/raftoral/%i.conf"}
     licenses = gzip.decompress((root / "usr/share/doc/raftoral/third-party-licenses.gz").read_bytes()).decode()
-    for part in ("The Swift runtime", "openssl 3", "sqlite3 3", "libuv1 1", "http-parser 2", "libzstd 1"):
+    for part in ("The Swift runtime", "openssl 3", "sqlite3 3", "libuv1 1", "http-parser 2", "libzstd 1", "expat 2"):
         assert f"=\n{part}" in licenses
 
 

@@ -12,10 +12,15 @@ final class GRPCPartsTests: XCTestCase {
             let text = Data(data).base64EncodedString()
             let bare = text.replacingOccurrences(of: "=", with: "")
             XCTAssertEqual(String(decoding: Base64.encode(data), as: UTF8.self), bare)
+            XCTAssertEqual(Base64.padded(data[...]), text)
             XCTAssertEqual(Base64.decode(Array(text.utf8)), data)
             XCTAssertEqual(Base64.decode(Array(bare.utf8)), data)
         }
-        for text in ["A", "AA=", "AAA==", "AAAA=", "A===", "AA?A", "AA A", "AAAAA", "=", "=="] {
+        XCTAssertEqual(Base64.decode(eitherAlphabet: Array("-_8".utf8)), [0xFB, 0xFF])
+        let padded = [
+            "AA=", "AAA==", "AAAA=", "A===", "=", "==", "====", "AAAA====", "AA=A", "A=AA", "AA==AAAA", "AA==AA",
+        ]
+        for text in padded + ["A", "AA?A", "AA A", "AAAAA", "AAAA\n", "-_8"] {
             XCTAssertNil(Base64.decode(Array(text.utf8)), text)
         }
     }

@@ -74,7 +74,7 @@ package struct JSONWriter {
     package mutating func literal(_ text: ArraySlice<UInt8>) { if beginValue() { bytes.append(contentsOf: text) } }
     mutating func literal(_ text: String) { if beginValue() { bytes.append(contentsOf: text.utf8) } }
 
-    mutating func string(escaped text: ArraySlice<UInt8>) {
+    mutating func string(escaped text: some Sequence<UInt8>) {
         guard beginValue() else { return }
         bytes.append(UInt8(ascii: "\""))
         bytes.append(contentsOf: text)

@@ -174,9 +174,7 @@ struct MessageToJSON {
     }
 
     private mutating func base64(_ bytes: ArraySlice<UInt8>) {
-        var text = Base64.encode(Array(bytes))
-        while text.count % 4 != 0 { text.append(UInt8(ascii: "=")) }
-        writer.string(escaped: text[...])
+        writer.string(escaped: Base64.padded(bytes).utf8)
     }
 
     // MARK: Numbers

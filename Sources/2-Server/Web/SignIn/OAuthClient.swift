@@ -169,9 +169,8 @@ struct OAuthClient {
         if let secret, methods.contains("client_secret_post"), !methods.contains("client_secret_basic") {
             form.append(("client_secret", secret))
         } else if let secret {
-            var pair = Base64.encode(Array("\(OutsideURL.escaped(id)):\(OutsideURL.escaped(secret))".utf8))
-            while pair.count % 4 != 0 { pair.append(UInt8(ascii: "=")) }
-            fields.append(("authorization", "Basic " + String(decoding: pair, as: UTF8.self)))
+            let pair = ArraySlice("\(OutsideURL.escaped(id)):\(OutsideURL.escaped(secret))".utf8)
+            fields.append(("authorization", "Basic " + Base64.padded(pair)))
             // Some providers take the id in the form for a second way of authenticating, and refuse both.
             if endpoint != .device { form.removeLast() }
         }

@@ -1,11 +1,11 @@
-import RaftoralBase
+import FoundationEssentials
 import RaftoralTransport
 
-/// The strings, numbers and lists of strings in a JSON object of the identity provider. Anything but an object has none.
+/// The strings, integers and lists of them in a JSON object of the identity provider. Anything but an object has none.
 struct ProviderJSON {
-    private let members: [String: [String]]
+    private let members: [String: Member]
 
-    init(_ bytes: [UInt8]) { members = (try? Self.members(of: bytes)) ?? [:] }
+    init(_ bytes: [UInt8]) { members = (try? JSONDecoder().decode([String: Member].self, from: Data(bytes))) ?? [:] }
 
     /// Reads the claims of a JWT without checking its signature.
     init(claimsOf token: String) {
@@ -13,31 +13,24 @@ struct ProviderJSON {
         self.init(parts.count == 3 ? Base64.decode(eitherAlphabet: Array(parts[1])) ?? [] : [])
     }
 
-    subscript(name: String) -> String? { members[name]?.first }
+    subscript(name: String) -> String? { list(name).first }
 
-    func list(_ name: String) -> [String] { members[name] ?? [] }
+    func list(_ name: String) -> [String] { members[name]?.texts ?? [] }
 
-    private static func members(of bytes: [UInt8]) throws(JSONFailure) -> [String: [String]] {
-        var (reader, members) = (JSONReader(bytes[...]), [String: [String]]())
-        try reader.beginObject()
-        while let name = try reader.nextName() {
-            var values: [String] = []
-            if try reader.kind() == .array {
-                try reader.beginArray()
-                while try reader.nextElement() { try read(&reader, into: &values) }
-            } else {
-                try read(&reader, into: &values)
-            }
-            members[name] = values
+    /// Providers differ in their types: `aud` is a string or a list, and `interval` a number or a string.
+    private struct Member: Decodable {
+        let texts: [String]
+
+        init(from decoder: any Decoder) throws {
+            texts = try ((try? [Scalar](from: decoder)) ?? [Scalar(from: decoder)]).compactMap(\.text)
         }
-        return members
     }
 
-    private static func read(_ reader: inout JSONReader, into values: inout [String]) throws(JSONFailure) {
-        switch try reader.kind() {
-        case .string: values.append(try reader.text())
-        case .number: values.append(String(decoding: try reader.number(), as: UTF8.self))
-        default: try reader.skipValue()
+    private struct Scalar: Decodable {
+        let text: String?
+
+        init(from decoder: any Decoder) throws {
+            text = (try? String(from: decoder)) ?? (try? Int64(from: decoder))?.description
         }
     }
 }

@@ -26,8 +26,6 @@ final class SavedTextTests: XCTestCase {
             ("UTF-16, little-endian", [0xFF, 0xFE] + utf16(text, isBigEndian: false)),
             ("UTF-16, big-endian", [0xFE, 0xFF] + utf16(text, isBigEndian: true)),
             ("UTF-16 of Windows", [0xFF, 0xFE] + utf16(windows, isBigEndian: false)),
-            ("UTF-16 without a mark", utf16(text, isBigEndian: false)),
-            ("UTF-16 without a mark, big-endian", utf16(text, isBigEndian: true)),
         ]
         for (name, bytes) in variants {
             XCTAssertEqual(try SavedText(decoding: bytes).text, text, name)
@@ -44,8 +42,16 @@ final class SavedTextTests: XCTestCase {
         // "Zoë" of a Western European code page.
         let legacy = Array("anyone reader\ncert Zo".utf8) + [0xEB] + Array(" admin\n".utf8)
         XCTAssertEqual(reason(legacy), "line 2 is not UTF-8 text: save the file as UTF-8")
-        XCTAssertEqual(reason(Array("a b\0c".utf8)), "it holds NUL bytes, so it is no text: save it as UTF-8")
-        XCTAssertNotNil(reason([0xFF, 0xFE, 0x41]))
+        let rule = "anyone reader\n"
+        for bytes in [Array("a b\0c".utf8), utf16(rule, isBigEndian: false), utf16(rule, isBigEndian: true)] {
+            XCTAssertEqual(
+                reason(bytes),
+                "it holds NUL bytes, so it is binary, or UTF-16 without a byte-order mark: save it as UTF-8")
+        }
+        XCTAssertEqual(reason(utf16(text, isBigEndian: false)), "line 3 is not UTF-8 text: save the file as UTF-8")
+        // Half a code unit, half a surrogate pair, and UTF-32.
+        let damaged: [[UInt8]] = [[0x41], [0x41, 0, 0x42], [0, 0xD8], [0, 0, 0x41, 0, 0, 0]]
+        for bytes in damaged { XCTAssertNotNil(reason([0xFF, 0xFE] + bytes)) }
         XCTAssertNil(reason([]))
     }
 

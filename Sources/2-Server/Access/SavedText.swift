@@ -1,37 +1,30 @@
+import FoundationEssentials
 import RaftoralBase
 
-/// Text as people save it: with a byte-order mark or without, in UTF-8 or UTF-16, with the line ends of any system.
+/// Text as people save it: in UTF-8, or in UTF-16 with a byte-order mark, and with the line ends of any system.
 ///
-/// What cannot be read for certain is refused with the cause: a wrong guess could lock somebody out.
-public struct SavedText: Sendable, Equatable {
+/// Anything else is refused with the cause: a wrong guess could lock somebody out.
+package struct SavedText: Sendable, Equatable {
     /// In UTF-8, with `\n` at the end of each line.
-    public var text: String
+    package var text: String
 
     /// Why a file is no text. Says nothing of what is in it.
-    public struct Malformed: Error, Equatable, Sendable, CustomStringConvertible {
-        public var description: String
+    package struct Malformed: Error, Equatable, Sendable, CustomStringConvertible {
+        package var description: String
     }
 
-    public init(decoding bytes: [UInt8]) throws(Malformed) {
-        let decoded: String?
-        switch Array(bytes.prefix(3)) {
-        case [0xEF, 0xBB, 0xBF]: decoded = String(validating: bytes.dropFirst(3), as: UTF8.self)
-        case let start where start.starts(with: [0xFF, 0xFE]):
-            decoded = Self.decodeUTF16(bytes.dropFirst(2), isBigEndian: false)
-        case let start where start.starts(with: [0xFE, 0xFF]):
-            decoded = Self.decodeUTF16(bytes.dropFirst(2), isBigEndian: true)
-        // Without a mark: in text of these kinds of files the first character is ASCII.
-        case let start where start.count > 1 && start[0] != 0 && start[1] == 0:
-            decoded = Self.decodeUTF16(bytes[...], isBigEndian: false)
-        case let start where start.count > 1 && start[0] == 0 && start[1] != 0:
-            decoded = Self.decodeUTF16(bytes[...], isBigEndian: true)
-        default: decoded = String(validating: bytes, as: UTF8.self)
-        }
-        guard let decoded else {
-            throw Malformed(description: "\(Self.placeOfDamage(bytes)) is not UTF-8 text: save the file as UTF-8")
+    package init(decoding bytes: [UInt8]) throws(Malformed) {
+        // Foundation would drop an odd last byte of UTF-16.
+        let isUTF16 = [[0xFF, 0xFE], [0xFE, 0xFF]].contains(Array(bytes.prefix(2))) && bytes.count.isMultiple(of: 2)
+        guard let decoded = String(bytes: bytes, encoding: isUTF16 ? .utf16 : .utf8) else {
+            let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
+            let damaged = lines.prefix { String(validating: $0, as: UTF8.self) != nil }.count + 1
+            throw Malformed(description: "line \(damaged) is not UTF-8 text: save the file as UTF-8")
         }
         guard !decoded.utf8.contains(0) else {
-            throw Malformed(description: "it holds NUL bytes, so it is no text: save it as UTF-8")
+            throw Malformed(
+                description:
+                    "it holds NUL bytes, so it is binary, or UTF-16 without a byte-order mark: save it as UTF-8")
         }
         // Nodes read some files every few seconds, and `replacing` is slow even when it finds nothing.
         let hasReturns = decoded.utf8.contains(UInt8(ascii: "\r"))
@@ -39,43 +32,8 @@ public struct SavedText: Sendable, Equatable {
     }
 
     /// Without blanks around them, and without empty ones.
-    public var lines: [String] {
+    package var lines: [String] {
         text.split(separator: "\n").map { $0.trimmingSpaces }.filter { !$0.isEmpty }
-    }
-
-    private static func decodeUTF16(_ bytes: ArraySlice<UInt8>, isBigEndian: Bool) -> String? {
-        guard bytes.count.isMultiple(of: 2) else { return nil }
-        let units = stride(from: bytes.startIndex, to: bytes.endIndex, by: 2).map { index in
-            let (first, second) = (UInt16(bytes[index]), UInt16(bytes[index + 1]))
-            return isBigEndian ? first << 8 | second : second << 8 | first
-        }
-        return String(validating: units, as: UTF16.self)
-    }
-
-    private static func placeOfDamage(_ bytes: [UInt8]) -> String {
-        let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
-        let damaged = lines.firstIndex { String(validating: $0, as: UTF8.self) == nil }
-        return damaged.map { "line \($0 + 1)" } ?? "it"
-    }
-}
-
-extension SavedText {
-    /// A PEM file as OpenSSL reads it. What is no text stays as it is: what stands around the certificates does not matter.
-    static func pem(_ bytes: [UInt8]) -> [UInt8] {
-        guard let saved = try? SavedText(decoding: bytes) else { return bytes }
-        var isInside = false
-        var hasHeaders = false
-        var result = ""
-        for line in saved.text.split(separator: "\n", omittingEmptySubsequences: false) {
-            let line = line.trimmingSpaces
-            if line.hasPrefix("-----BEGIN ") { (isInside, hasHeaders) = (true, false) }
-            if line.contains(":") { hasHeaders = true }
-            if line.hasPrefix("-----END ") { isInside = false }
-            // An empty line within ends the headers, and there are none.
-            if line.isEmpty, isInside, !hasHeaders { continue }
-            result += line + "\n"
-        }
-        return Array(result.utf8)
     }
 }
 

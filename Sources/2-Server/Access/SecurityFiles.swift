@@ -86,13 +86,27 @@ extension SecurityFiles {
     ) throws(SecurityFailure) -> TLSCredentials {
         func pem(_ path: String?) throws(SecurityFailure) -> [UInt8] {
             guard let path else { return [] }
-            if let text = contents[path] { return SavedText.pem(Array(text.utf8)) }
-            return SavedText.pem(try read(path, disk))
+            if let text = contents[path] { return try Self.pem(Array(text.utf8), of: path) }
+            return try Self.pem(read(path, disk), of: path)
         }
         var credentials = TLSCredentials(
             certificates: try pem(certificate), privateKey: try pem(key), trusted: try pem(trusted))
         credentials.files = TLSCredentials.Files(certificates: certificate, privateKey: key, trusted: trusted)
         return credentials
+    }
+
+    /// The bytes of a PEM file as OpenSSL reads them: without indentation and empty lines.
+    static func pem(_ bytes: [UInt8], of path: String) throws(SecurityFailure) -> [UInt8] {
+        do throws(SavedText.Malformed) {
+            return try SavedText(decoding: bytes).lines.flatMap { Array("\($0)\n".utf8) }
+        } catch {
+            // OpenSSL skips the comments around certificates, so they may have any encoding.
+            if bytes.contains("-----BEGIN ".utf8) { return bytes }
+            throw SecurityFailure(
+                description:
+                    "\(path) is not in PEM form, but binary, such as DER, or UTF-16 without a byte-order mark: "
+                    + "save it as PEM in UTF-8")
+        }
     }
 
     static func read(_ path: String, _ disk: any Disk) throws(SecurityFailure) -> [UInt8] {

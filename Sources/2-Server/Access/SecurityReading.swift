@@ -89,7 +89,9 @@ package struct SecurityReading {
 
     private mutating func pem(_ path: String?) -> [UInt8] {
         guard let path else { return [] }
-        do { return SavedText.pem(try SecurityFiles.read(path, disk)) } catch { fileFailures.append(error) }
+        do { return try SecurityFiles.pem(SecurityFiles.read(path, disk), of: path) } catch {
+            fileFailures.append(error)
+        }
         return []
     }
 

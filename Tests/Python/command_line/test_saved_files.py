@@ -82,6 +82,15 @@ def test_certificates(processes, certs, tmp_path, spelling):
     assert code == 0, err
 
 
+def test_certificates_that_were_pasted_or_have_foreign_comments(processes, certs, tmp_path):
+    for name in ("node.pem", "node.key"):
+        (tmp_path / name).write_text("".join(f"    {line}\n\n" for line in (certs / name).read_text().splitlines()))
+    (tmp_path / "ca.pem").write_text("friendlyName: Zoë\n" + (certs / "ca.pem").read_text(), encoding="latin-1")
+    node = processes.node("--bootstrap", *server_flags(tmp_path)).wait_until_running()
+    code, _, err = processes.run("variable", "put", "k", "v", "--address", node.address, "--tls-ca", tmp_path / "ca.pem")
+    assert code == 0, err
+
+
 @pytest.fixture(scope="module")
 def node(program, tmp_path_factory):
     from support.nodes import Processes
@@ -100,6 +109,14 @@ def test_inputs(processes, node, tmp_path, spelling):
     command = [processes.program, *start, "--input-file", "-"]
     done = subprocess.run(command, input=file.read_bytes(), check=False, capture_output=True, timeout=PATIENCE)
     assert done.returncode == 0 and done.stdout.endswith(b'{"result":2}\n'), done
+
+
+@pytest.mark.parametrize("flag", ["--tls-ca", "--token-file"])
+def test_utf16_without_a_mark_is_refused_with_the_cause(processes, node, certs, tmp_path, flag):
+    file = tmp_path / "saved"
+    file.write_text((certs / "ca.pem").read_text() if flag == "--tls-ca" else "a-token-of-an-operator\n", encoding="utf-16-le")
+    code, _, err = processes.run("variable", "put", "k", "v", "--address", node.address, flag, file)
+    assert code != 0 and str(file) in err and "UTF-16 without a byte-order mark" in err, err
 
 
 def test_a_token_from_a_pipe(processes, node):

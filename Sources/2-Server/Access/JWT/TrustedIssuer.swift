@@ -44,7 +44,7 @@ package struct TrustedIssuer: Sendable, Equatable {
 
     private static func authorities(in path: String?, _ disk: any Disk) throws(SecurityFailure) -> [UInt8]? {
         guard let path else { return nil }
-        let pem = SavedText.pem(try SecurityFiles.read(path, disk))
+        let pem = try SecurityFiles.pem(SecurityFiles.read(path, disk), of: path)
         guard String(decoding: pem, as: UTF8.self).contains("CERTIFICATE-----") else {
             throw SecurityFailure(description: "--oidc-ca \(path) holds no certificate: save it as PEM")
         }

@@ -35,7 +35,6 @@ public typealias ArchiveConfiguration = RaftoralCluster.ArchiveConfiguration
 public typealias NodeError = RaftoralCluster.NodeError
 public typealias StartEvent = RaftoralCluster.StartEvent
 public typealias DiscoveredPeer = RaftoralClusterClient.DiscoveredPeer
-public typealias ClusterView = RaftoralClusterClient.ClusterView
 public typealias EventLoop = RaftoralReactor.EventLoop
 public typealias RaftoralLogger = RaftoralTelemetry.RaftoralLogger
 public typealias NodeID = RaftoralBase.NodeID
@@ -47,7 +46,6 @@ public typealias SecurityFiles = RaftoralAccess.SecurityFiles
 public typealias JWTSettings = RaftoralAccess.JWTSettings
 public typealias SecurityFailure = RaftoralAccess.SecurityFailure
 public typealias LoadedSecurity = RaftoralAccess.LoadedSecurity
-public typealias SavedText = RaftoralAccess.SavedText
 
 // MARK: - Limits
 
@@ -146,7 +144,6 @@ public typealias TransferLeaderRequest = RaftoralMessages.TransferLeaderRequest
 public typealias TransferLeaderResponse = RaftoralMessages.TransferLeaderResponse
 public typealias DiscoveryRequest = RaftoralMessages.DiscoveryRequest
 public typealias DiscoveryResponse = RaftoralMessages.DiscoveryResponse
-public typealias PeerMessage = RaftoralMessages.PeerMessage
 
 // MARK: - Own clocks, disks and networks
 

@@ -1,5 +1,5 @@
-// Uses every public declaration of release 0.4.0 that has a type of another package, also with the types inferred. It is
-// compiled and never called.
+// Uses every public declaration that has a type of another package, also with the types inferred. It is compiled and never
+// called.
 import CoreMetrics
 import Logging
 import Raftoral
@@ -37,23 +37,16 @@ func useNodes(_ configuration: NodeConfiguration, _ loop: EventLoop, _ logger: L
         onStop: { _ in }, report: { _ in }, onAdminListening: { _ in }, workflows: { _ in })
 }
 
-@available(*, deprecated, message: "it uses a name of release 0.1.0")
 func useNode(_ configuration: NodeConfiguration, _ environment: Environment, _ logger: Logger) async throws(NodeError) {
     _ = try await Node.start(configuration, environment: environment, registry: .init(), logger: .init(label: "a"))
     _ = try await Node.start(configuration, environment: environment, registry: .init(), logger: logger) { _ in }
-    _ = try await Node.start(configuration, seams: environment, registry: .init(), logger: logger)
 }
 
-func useParts(_ local: PeerAddress, _ loop: EventLoop, _ environment: Environment, _ logger: Logger)
-    throws(SecurityFailure)
-{
+func useParts(_ local: PeerAddress, _ loop: EventLoop, _ logger: Logger) {
     _ = ClusterTransport(local: local, on: loop)
     _ = ClusterTransport(local: local, on: loop, logger: .init(label: "a"))
     let makeTransport = ClusterTransport.init
     _ = makeTransport(local, "", [], loop, Limits(), logger)
-    _ = try Security(
-        .init(), environment: environment, files: MemoryDisk(), limits: .init(), metrics: .init(),
-        logger: .init(label: "a"))
 }
 
 func useTraces(_ context: WorkflowContext, _ trace: TraceContext) -> Logger.MetadataProvider {

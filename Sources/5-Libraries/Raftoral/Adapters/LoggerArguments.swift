@@ -62,14 +62,6 @@ extension Node {
         try await start(
             configuration, environment: environment, registry: registry, log: RaftoralLogger(logger), report: report)
     }
-
-    @available(*, deprecated, renamed: "start(_:environment:registry:logger:report:)")
-    public static func start(
-        _ configuration: NodeConfiguration, seams: Environment, registry: WorkflowRegistry, logger: Logger,
-        report: @escaping (StartEvent) -> Void = { _ in }
-    ) async throws(NodeError) -> Node {
-        try await start(configuration, environment: seams, registry: registry, logger: logger, report: report)
-    }
 }
 
 extension ClusterTransport {
@@ -80,17 +72,6 @@ extension ClusterTransport {
     ) {
         self.init(
             local: local, clusterID: clusterID, peers: peers, on: loop, limits: limits, log: RaftoralLogger(logger))
-    }
-}
-
-extension Security {
-    /// Reads the files, and reports their changes to a logger of swift-log.
-    public convenience init(
-        _ files: SecurityFiles, environment: Environment, files disk: any Disk, limits: Limits,
-        metrics: MetricsRegistry, logger: Logger
-    ) throws(SecurityFailure) {
-        try self.init(
-            files, environment: environment, files: disk, limits: limits, metrics: metrics, log: RaftoralLogger(logger))
     }
 }
 #endif

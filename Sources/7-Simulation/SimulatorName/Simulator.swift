@@ -1,2 +1,0 @@
-// For programs that import the simulator by the name of its target in release 0.1.0.
-@_exported import RaftoralSimulator

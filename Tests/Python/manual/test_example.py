@@ -1,11 +1,9 @@
 """The programs of docs/swift/embedding.md and docs/swift/workflows.md."""
 
-import os
 import re
 import subprocess
 
 from support.nodes import Program, free_port, wait_for
-from support.reference_data import REPOSITORY
 
 
 def test_greeter(program, tmp_path):
@@ -37,15 +35,24 @@ def test_caller(program, processes):
         assert (done.returncode, done.stdout) == (0, "fibonacci(20) = 6765\ncolor = green\n"), done.stderr
 
 
+def test_heartbeat(program, processes):
+    asked = processes.cluster(3)[1:]
+    command = [program.parent / "heartbeat", *(node.address for node in asked)]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=300)
+    assert done.returncode == 0, done.stderr
+    assert done.stdout.splitlines() == [
+        *(f"node {node.status().node_id} answers at {node.address}" for node in asked),
+        "the next node gets the id 4",
+        "group 7: heartbeat of term 5 from member 1",
+    ]
+
+
 def test_orders(program, tmp_path):
     done = subprocess.run([program.parent / "orders"], cwd=tmp_path, capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stderr
     approved, expensive, cancelled = re.split(r"One that is .*:\n", done.stdout)
-    # The examples of the releases order different items. RAFTORAL_EXAMPLES is the folder of the program's source.
-    source = (REPOSITORY / os.environ.get("RAFTORAL_EXAMPLES", "Examples") / "Orders/Orders.swift").read_text()
-    (item,) = re.findall(r'items: \["tea", "(\w+)"\]', source)
     assert approved.endswith(
-        f'  reserved tea and {item}\n  charged 500 cents\n  ["parcel with tea", "parcel with {item}"]\n'), done.stdout
+        '  reserved tea and tea\n  charged 500 cents\n  ["parcel with tea", "parcel with tea"]\n'), done.stdout
     assert expensive == "  reserved tea house\n  released tea house\n  the card is declined\n"
     # It may have come to the charge or not.
     assert cancelled.count("charged") == cancelled.count("refunded") and cancelled.count("reserved") == cancelled.count("released")

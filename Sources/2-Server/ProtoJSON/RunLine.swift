@@ -18,7 +18,7 @@ import RaftoralProtobuf
 /// The first line is `{"export": {"format": 1, …}}`. The last one is `{"exportEnd": {"runs": …, "settings": …}}`, with
 /// the namespace, its search attributes, deployments, queue settings and schedules. `import` checks that no line is
 /// missing before it changes anything. The file's name ends in `.part` until everything is durable.
-/// Either line says format 2 if the export has objects, so that earlier releases refuse it.
+/// Either line says format 2 if the export has objects, so that a reader of format 1 refuses it.
 package struct RunLine: Sendable {
     package var workflowID = ""
     package var runID = ""

@@ -5,7 +5,7 @@ import RaftoralTransport
 package final class SyncProbe {
     /// A standby sends it in a trailer of `DescribeStandby`.
     package enum Reading: Equatable {
-        /// The probe has failed, or the standby's release has none.
+        /// The probe has failed.
         case unknown
         case pending
         case measured(microseconds: UInt32)

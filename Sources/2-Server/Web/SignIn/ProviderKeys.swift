@@ -60,7 +60,7 @@ package final class ProviderKeys {
         let parts = bytes.split(separator: 0)
         guard use(Array(parts.prefix(2).joined(separator: [0]))) else { return }
         savedCopy = copy
-        // Release 0.4.0 has stored no time.
+        // A copy of two parts has no time, so its age is unknown.
         let time = parts.dropFirst(2).first.flatMap { UInt32(String(decoding: $0, as: UTF8.self)) }
         fetchedAt = time.map { nowMilliseconds - max(0, environment.clock.wallMilliseconds - 1_000 * Int64($0)) }
     }

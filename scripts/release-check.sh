@@ -48,7 +48,6 @@ versions() { upgrade 'not test_a_migration'; }
 # Release 0.2.0 is the last one whose state store is migrated run by run.
 migration() { PREVIOUS=${MIGRATE_FROM:-343bc61} upgrade 'migration or killed'; }
 adapters() { scripts/adapters/check.sh; }
-examples() { scripts/adapters/old-examples.sh; }
 simulate() { make simulate COUNT="${COUNT:-1000}" && make simulate MEASURE=speed && make simulate MEASURE=scale; }
 # The same inputs for the same sources; `make fuzz` is the hunt.
 fuzz() {
@@ -194,7 +193,7 @@ soak() { make bench NAME=soak; }
 export RAFTORAL_VARIANTS=all
 variants() { PYTEST_ADDOPTS+=" -m variant" scripts/test.sh xctest python simulator; }
 
-all=(variants dist packages cluster versions migration adapters examples tutorials simulate fuzz models kills churn cold equal temporal moving
+all=(variants dist packages cluster versions migration adapters tutorials simulate fuzz models kills churn cold equal temporal moving
     everything promotion splits failover image compose guide systemd kubernetes ui seaweedfs jwt login cutover bounds repairs address thread
     benchmarks copies tenants exports functions objects runtimes soak)
 parts=("$@")

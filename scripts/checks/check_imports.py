@@ -10,7 +10,7 @@ from pathlib import Path
 
 IMPORT = re.compile(r"^(?:@\w+(?:\(\w+\))? )*(?:\w+ )?import (?:(?:struct|class|enum|func|protocol|var|let|typealias) )?(\w+)")
 # The functions of a C library are called in one module only.
-C_CALLS = {"uv_": "Reactor", "MHD_": "Reactor", "raftoral_curl_": "Reactor", "nghttp2_": "Transport", "http_parser_": "Transport", "protobuf_c_": "Protobuf", "sqlite3_": "Storage"}
+C_CALLS = {"uv_": "Reactor", "MHD_": "Reactor", "raftoral_curl_": "Reactor", "nghttp2_": "Transport", "http_parser_": "Transport", "protobuf_c_": "Protobuf", "sqlite3_": "Storage", "XML_": "ObjectStores"}
 FORBIDDEN_CALL = re.compile(r"try!|fatalError\(|usleep\(|Thread\.sleep|as! ")
 # A dependency may change such a member in any release. The exception belongs to the standard library, whose ABI has it.
 UNDERSCORED_MEMBER = re.compile(r"\._(?!withUnsafeGuaranteedRef\b)[A-Za-z]\w*")
@@ -57,7 +57,7 @@ def layer_mistakes(table: dict[str, set[str]]) -> Iterator[str]:
 
 def call_mistakes(line: str, module: str, path: Path) -> Iterator[str]:
     for prefix, owner in C_CALLS.items():
-        if module != owner and re.search(rf"\b{prefix}[a-z]\w*\(", line):
+        if module != owner and re.search(rf"\b{prefix}[A-Za-z]\w*\(", line):
             yield f"{prefix}… is called outside of {owner}"
     if found := FORBIDDEN_CALL.search(line):
         yield f"'{found[0].strip()}' traps or blocks the loop"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Reference data that is not part of this repository. Prints the folder of NAME, or reports on standard error what is skipped
 # without it and where the data comes from. Without NAME it reports everything that is missing.
-#   reference-data.sh [raft-testdata | temporal]
+#   reference-data.sh [raft-testdata | temporal | compat]
 #   RAFTORAL_TESTDATA           the folder that holds them (default: ../shared)
 #   RAFT_TESTDATA               the folder of the Raft traces alone
 #   RAFTORAL_TESTDATA_REQUIRED  when set, missing data is a failure
@@ -19,6 +19,9 @@ find_folder() { # NAME
         temporal)
             tests="scenarios of Temporal workers and clients"
             source="the maintainers, who recorded them with the development server of temporal.io" ;;
+        compat)
+            tests="stored data and unfinished functions of releases"
+            source="the maintainers, who recorded them with the program and the SDKs of each release" ;;
         *)
             sed -n '2,/^set/{s/^# \{0,1\}//p}' "$0" >&2
             exit 64 ;;
@@ -40,5 +43,5 @@ if [ $# -gt 0 ]; then
     exit
 fi
 code=0
-for name in raft-testdata temporal; do find_folder "$name" >/dev/null || code=$?; done
+for name in raft-testdata temporal compat; do find_folder "$name" >/dev/null || code=$?; done
 exit "$code"

@@ -34,7 +34,8 @@ public struct WorkflowListing: AsyncSequence, Sendable {
         var request = request
         request.onlyCount = true
         guard let count = try await client.listWorkflows(request).count else {
-            throw .call(GRPCStatus(code: .unimplemented, message: "the node cannot count workflows: upgrade it"))
+            throw .call(
+                GRPCStatus(code: .unimplemented, message: "listWorkflows returned no count: make it obey onlyCount"))
         }
         return Int(clamping: count.total)
     }

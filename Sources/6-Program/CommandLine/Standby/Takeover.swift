@@ -279,7 +279,7 @@ final class Takeover {
         for candidate in candidates { candidate.proofID = id }
         try await wait {
             try await refresh()
-            let reports = try candidates.map(report).filter(\.proves)
+            let reports = try candidates.map(report)
             if let unfit = reports.first(where: { $0.provenID == id && $0.nodeProblem != nil }) {
                 throw ClientFailure(
                     "The standby at \(unfit.record.address) could not serve: \(unfit.nodeProblem ?? "")")

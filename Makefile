@@ -109,7 +109,7 @@ sanitize: deps ## the Swift tests under a sanitizer: KIND=address (default) or K
 fuzz: deps ## run libFuzzer, SECONDS=60 for each target
 	@SECONDS_EACH="$(or $(SECONDS),60)" scripts/fuzz.sh
 
-versions: deps ## rolling upgrade from the previous release, or from PREVIOUS=COMMIT, or from the built PREVIOUS=PROGRAM
+versions: deps ## upgrade clusters of the previous release and of 0.5.0; PREVIOUS and OLDER name other commits or built programs
 	@scripts/testing/versions.sh $(if $(PROGRAMS),$(PROGRAMS)/raftoral)
 
 bench: ## one benchmark: NAME=workflows; without NAME, the list

@@ -2,6 +2,7 @@
 # What takes too long for `make test` and has to hold before a release: hours with all parts. Arguments: some of the parts.
 # What each prints stands in .build/release-check/PART.log. A part runs what it can, and the table names what it could not.
 #   PREVIOUS=FILE       the built program of the previous release, for `versions`
+#   OLDER=FILE          the same of release 0.5.0
 #   MIGRATE_FROM=FILE   the built program of release 0.2.0, for `migration`
 #   PROGRAMS=FOLDER     the built programs of this version
 #   RUNTIMES=NAMES      only these of the part `runtimes`, such as "python=3.12 bun generated"
@@ -42,11 +43,14 @@ dist() {
 }
 packages() { make packages && needs_root && scripts/packaging/try-packages.sh; }
 cluster() { make cluster && make failover && make cluster-stop; }
-# The script of `make versions`, because make would hide its exit code.
+# The script of `make versions`, with a selection of its tests.
 upgrade() { PYTEST_ADDOPTS+=" -k '$1'" scripts/testing/versions.sh ${PROGRAMS:+"$program"}; }
 versions() { upgrade 'not test_a_migration'; }
 # Release 0.2.0 is the last one whose state store is migrated run by run.
-migration() { PREVIOUS=${MIGRATE_FROM:-343bc61} upgrade 'migration or killed'; }
+migration() {
+    [ -n "${MIGRATE_FROM:-}" ] || not_run "it needs the built program of release 0.2.0 in MIGRATE_FROM"
+    OLDER=$MIGRATE_FROM upgrade 'test_a_migration or test_nodes_that_were_killed'
+}
 adapters() { scripts/adapters/check.sh; }
 simulate() { make simulate COUNT="${COUNT:-1000}" && make simulate MEASURE=speed && make simulate MEASURE=scale; }
 # The same inputs for the same sources; `make fuzz` is the hunt.

@@ -24,13 +24,13 @@ CHOICES = {
     "seaweedfs=": "the program `weed`, as the server of S3",
     "temporal=": "another release of the program `temporal`, as Temporal's server",
     "previous=": "the program of the previous release",
+    "older=": "the program of a release whose clusters are stopped for an upgrade",
     "release=": "the commit whose data record_release.py records",
     "debian=": "a tree of Debian, for Tests/Python/deployments",
     "debian-for-swift=": "the same with what the toolchain needs",
 }
 # Scripts and XCTest read these, too. Any other would be ignored, or would steer the program under test.
 VARIABLES = {"RAFTORAL_TESTDATA", "RAFTORAL_TESTDATA_REQUIRED", "RAFTORAL_VARIANTS", "RAFTORAL_CLUSTER"}
-VARIABLES |= {"RAFTORAL_RELEASE", "RAFTORAL_PREVIOUS"}
 
 IS_FULL = False
 SCALE = 1.0

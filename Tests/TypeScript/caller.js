@@ -3,12 +3,9 @@
 const { createInterface } = require("node:readline");
 const { App, CallError, UsageError } = require("raftoral");
 
-async function act(fn, { action, id, options, noted, after, sizes }) {
-  const [handle, value] = [fn.handle(id), { bytes: Buffer.from("hi") }];
-  if (action === "start") {
-    const signal = noted === "signal" ? ["go", value] : undefined;
-    return (await fn.options({ id, signal, ...options }).start(noted === "input" ? value : null)).id;
-  }
+async function act(fn, { action, id, options, after, sizes }) {
+  const handle = fn.handle(id);
+  if (action === "start") return (await fn.options({ id, ...options }).start()).id;
   if (action === "start unnamed") return (await fn.start()).id;
   if (action === "update") return handle.update("add");
   if (action === "stream") {

@@ -87,23 +87,19 @@ test("a call takes the newest connection, unless a race has decided which that i
   await fn.start();
 });
 
-test("a client refuses what a run of format 1 would misread", async (t) => {
+test("a run of format 1 reads the bigint and the bytes that a client sends", async (t) => {
   const body = async (ctx) => {
     ctx.onUpdate("begun", () => {});
-    return String(await ctx.receive("value"));
+    const [large, { bytes }] = [await ctx.receive("value"), await ctx.receive("value")];
+    return `${typeof large} ${large} ${bytes instanceof Uint8Array} ${bytes}`;
   };
-  const released = await served(t, body, { app: new (require(process.env.RELEASED).App)(randomUUID(), { lease: "2m" }) });
-  const { app, fn } = await served(t, body);
-  const remote = app.remote("fn", { queue: released.app.queue });
-  const [older, newer] = [await remote.start(), await fn.start()];
-  for (const run of [older, newer]) await run.update("begun");
-  await rejects(older.signal("value", 2n ** 64n), /older SDK/);
-  await rejects(older.update("begun", [{ price: Number.NaN }]), /misread value.price/);
-  await rejects(older.query("any", [[new Uint8Array(1)]]), /older SDK/);
-  await rejects(remote.options({ id: older.id, signal: ["value", 1n] }).start(), /older SDK/);
-  await older.signal("value", Uint8Array.of(7));
-  await newer.signal("value", 2n ** 64n);
-  equal([await older.result(), await newer.result()], ["7", "18446744073709551616"]);
+  const released = await served(t, body, { app: new (require(process.env.RELEASED).App)(randomUUID()) });
+  const older = await released.fn.start();
+  await older.update("begun");
+  await released.close();
+  const { fn, outcome } = await served(t, body, { app: new App(released.app.queue) });
+  for (const value of [2n ** 64n, { bytes: Uint8Array.of(7) }]) await fn.handle(older.id).signal("value", value);
+  equal(await outcome(fn.handle(older.id)), "bigint 18446744073709551616 true 7");
 });
 
 test("a run of format 1 reads the bigint that a newer run sends or returns", async (t) => {

@@ -21,7 +21,7 @@ class Caller:
         """Returns the result of the action, or the text of its error.
 
         The action is `connect`, `serve`, `start`, `start unnamed`, or a method of a handle. The function has a `name`, a `queue` and a
-        `schedule`, or is `remote`. `app`, `connection` and `options` have options. `noted` names the part of a start that needs metadata.
+        `schedule`, or is `remote`. `app`, `connection` and `options` have options.
         """
         if not self.process:
             self.process = subprocess.Popen(command_of(self.language, "caller"), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)

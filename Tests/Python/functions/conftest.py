@@ -1,6 +1,5 @@
 """A server for each module, and a site for each language, with and without the cache."""
 
-import zipfile
 from pathlib import Path
 
 import pytest
@@ -56,17 +55,9 @@ def site(processes, address, language, cache_size):
 @pytest.fixture(params=sorted(path.parent.name for path in RELEASES.glob("*/raftoral-*.whl")))
 def packages(request, language, tmp_path):
     """A folder with the released package `raftoral`."""
-    from compatibility.releases import unpack
+    from compatibility.unfinished_runs import unpack_sdk
 
-    [package] = (RELEASES / request.param).glob("raftoral-*.whl" if language == "python" else "raftoral-*.tgz")
-    folder = tmp_path / "packages"
-    if language == "python":
-        with zipfile.ZipFile(package) as wheel:
-            wheel.extractall(folder)
-    else:
-        unpack(package, folder)
-        (folder / "package").rename(folder / "raftoral")
-    return folder
+    return unpack_sdk(request.param, language, tmp_path / "packages")
 
 
 @pytest.fixture

@@ -8,26 +8,14 @@ import sys
 import raftoral
 
 
-@dataclasses.dataclass
-class Approved:
-    code: int
-
-
-@dataclasses.dataclass
-class Declined:
-    code: int
-
-
-async def body(ctx, verdict: Approved | Declined | None = None):
+async def body(ctx):
     pass
 
 
 async def act(function, order):
     action, handle = order["action"], function.handle(order["id"])
     if action == "start":
-        options, noted = order.get("options", {}), order.get("noted")
-        options |= {"signal": ("go", Declined(1))} if noted == "signal" else {}
-        return (await function.options(id=order["id"], **options).start(Declined(1) if noted == "input" else None)).id
+        return (await function.options(id=order["id"], **order.get("options", {})).start()).id
     if action == "start unnamed":
         return (await function.start()).id
     if action == "update":

@@ -83,21 +83,21 @@ def test_a_wait_outlasts_a_proxy_that_ends_it_unless_the_cluster_is_down(caller,
 @pytest.mark.parametrize(
     ("fields", "is_marked"),
     [
-        ({}, False), ({"options": SIGNAL}, False), ({"app": STRICT, "remote": True}, False), ({"app": STRICT}, True),
-        ({"app": STRICT, "options": SIGNAL}, True), ({"noted": "input"}, True), ({"noted": "signal"}, True),
+        ({}, True), ({"options": SIGNAL}, True), ({"app": STRICT}, True),
+        ({"remote": True}, False), ({"app": STRICT, "remote": True}, False),
     ],
 )  # fmt: skip
-def test_a_start_that_an_older_worker_would_misread_says_so(caller, address, player, fields, is_marked):
+def test_a_start_names_the_history_format_unless_another_sdk_may_serve_it(caller, address, player, fields, is_marked):
     assert caller(address, "start", player.name, **fields) == player.name
     assert (HEADER in player.history().history.events[0].workflow_execution_started_event_attributes.header.fields) == is_marked
 
 
 @needs_raftoral
-def test_a_schedule_keeps_older_workers_out_while_its_app_is_strict(caller, address, player):
-    for app in {}, STRICT, {}:
+def test_a_declared_schedule_names_the_history_format(caller, address, player):
+    for app in {}, STRICT:
         assert caller(address, "serve", player.name, app=app, schedule="0 0 1 JAN * 2099") is None
         action = player.call("DescribeSchedule", schedule_id=f"{player.name}/Order").schedule.action
-        assert (HEADER in action.start_workflow.header.fields) == bool(app)
+        assert HEADER in action.start_workflow.header.fields
 
 
 @needs_raftoral

@@ -198,6 +198,7 @@ def test_a_key_does_not_depend_on_the_name_of_an_object(site, store):
 
 @long
 @needs_raftoral
+@pytest.mark.parametrize("packages", ["daaa9716"], indirect=True)
 def test_a_run_of_a_released_worker_gets_no_references(site, store, packages):
     site.configure(lease=2)
     released = site.worker(packages=packages, store=None)

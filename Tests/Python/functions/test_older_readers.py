@@ -1,4 +1,4 @@
-"""The code on a worker of 0.5.0 never meets a payload that it cannot read."""
+"""A run that began without history format 2 gets no references. A worker of 0.5.0, which cannot read them, stands for other SDKs."""
 
 import pytest
 import raftoral
@@ -6,7 +6,6 @@ import raftoral
 from functions.sites import Site, failure, needs_raftoral, result
 
 pytestmark = needs_raftoral
-with_release = pytest.mark.parametrize("packages", ["daaa9716"], indirect=True)
 # Both would go to the store, and the cluster takes only the first.
 FITTING, EXCESSIVE = 200_000, 2_200_000
 REFUSAL = "began with release 0.5"
@@ -28,7 +27,7 @@ def old(processes, address, language, tmp_path):
         yield site
 
 
-@with_release
+@pytest.mark.parametrize("packages", ["daaa9716"], indirect=True)
 def test_values_for_an_older_run_stay_in_its_history_or_are_refused(old, new, packages):
     early = old.start("listens", signal=("text", "x" * FITTING))
     early.signal("text", "x" * FITTING)
@@ -49,20 +48,6 @@ def test_values_for_an_older_run_stay_in_its_history_or_are_refused(old, new, pa
     assert [old.result("asks", new.queue, FITTING, fails) for fails in (False, True)] == [FITTING, [FITTING]]
     [started] = old.await_events(old.start("asks", new.queue, EXCESSIVE, False), "child_workflow_execution_started")
     assert REFUSAL in new.stall(new.start("gives", id=started.workflow_execution.workflow_id)).message
-
-
-@with_release
-def test_an_older_worker_stalls_on_new_inputs_before_any_code_runs(old, packages):
-    app = raftoral.App(old.queue, lease=120)
-
-    @app.function
-    async def echo(ctx, *, text): ...
-
-    old.worker(packages=packages)
-    assert "raftoral/reference" in old.stall(old.start("echo", "x" * FITTING)).message
-    assert "raftoral/map" in old.stall(old.start("raftoral/map")).message
-    with app.connect_blocking(old.address) as client:
-        assert "raftoral/keywords" in old.stall(client.start(echo, text="x")).message
 
 
 def test_newer_runs_get_references_and_are_kept_from_older_workers(new):

@@ -1,4 +1,4 @@
-"""In a rolling deploy and a rollback, workers of 0.5.0 neither misread nor fail a run of history format 2."""
+"""Rolling deploys and rollbacks. Workers of the previous release share all runs, and a worker gets no run whose format it cannot read."""
 
 import concurrent.futures
 import signal
@@ -12,7 +12,7 @@ from sharding.groups import Groups
 from support.nodes import PATIENCE
 
 pytestmark = needs_raftoral
-FORMAT_1_RELEASE = "daaa9716"
+PREVIOUS_RELEASE, FORMAT_1_RELEASE = "c115e7a5", "daaa9716"
 
 
 def stop(worker):
@@ -41,6 +41,36 @@ def work(site, run, name, queue):
     count = len(site.events(run, "activity_task_completed"))
     run.signal("job", {"name": name, "queue": queue})
     site.await_events(run, "activity_task_completed", count + 1)
+
+
+@pytest.mark.parametrize("packages", [PREVIOUS_RELEASE], indirect=True)
+def test_workers_of_the_previous_release_and_of_today_continue_each_others_runs(processes, address, language, packages):
+    with Site(processes, address, language, program="jobs", lease=60) as site:
+        shared = f"{site.queue}-shared"
+        site.options |= {"cache": 0, "queues": [shared]}
+        start_strictly, runs, workers = strict_starter(site), [], []
+
+        def work_on_all(name):
+            for run in runs:
+                work(site, run, name, shared)
+                run.update("note", name)
+
+        # Each version begins runs, serves beside the other, and then serves all runs alone.
+        for name, version in ("before", packages), ("upgraded", None), ("rolled-back", packages):
+            workers.append(site.worker(packages=version))
+            if runs:
+                work_on_all(f"mixed-{name}")
+                stop(workers[-2])
+            runs += site.start("desk"), start_strictly()
+            work_on_all(name)
+            assert {run.query("worker") for run in runs} == {workers[-1].process.pid}
+
+        notes = ["before", "mixed-upgraded", "upgraded", "mixed-rolled-back", "rolled-back"]
+        for index, run in enumerate(runs):
+            run.signal("job", None)
+            assert result(run) == (own := notes[index // 2 * 2 :])
+            assert [entry["attempt"] for entry in site.ledger(run) if entry["what"] == "begins"] == [1] * len(own)
+            assert not site.events(run, "workflow_task_failed")
 
 
 @pytest.mark.parametrize("packages", [FORMAT_1_RELEASE], indirect=True)

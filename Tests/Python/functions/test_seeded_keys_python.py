@@ -45,5 +45,5 @@ def test_a_fixed_seed_keeps_the_released_keys(packages, seed):
     assert keys(seed) == keys(seed, packages=packages)
 
 
-def test_random_seeds_agree_and_a_strict_start_needs_no_seed():
+def test_random_seeds_agree_and_a_start_with_the_header_needs_no_seed():
     assert keys("random") == keys("random") == keys(7, "raftoral-format-2")

@@ -129,14 +129,14 @@ class Client:
             option, lack, remedy = _BINDING if is_bound else _PAUSING
             raise UsageError(
                 f"{chooser} has {option}, but this server cannot {lack}: "
-                f"use a Raftoral cluster whose nodes are all newer than 0.5.0, or {remedy}"
+                f"use a Raftoral cluster, or {remedy}"
             )
 
     async def require_objects(self, user: str, patience: float | None = None) -> None:
         if not await self.offers("has_objects", patience or self.settings.timeout):
             raise UsageError(
-                f"{user} cannot be used, because this server has no objects: use a Raftoral cluster whose nodes are all newer "
-                "than 0.5.0, and a namespace that had no workflow id with the prefix 'raftoral/object/' before the upgrade"
+                f"{user} cannot be used, because this server has no objects: use a Raftoral cluster, "
+                "and a namespace that had no workflow id with the prefix 'raftoral/object/' before the upgrade"
             )
 
     def check_caller(self) -> None:

@@ -114,8 +114,8 @@ async def _paused_steps(client: Client, execution: pb.WorkflowExecution) -> dict
     try:
         paused = await client.call(pb.GetPausedSteps, request)
     except CallError as error:
-        # A cluster refuses the call until all its nodes are newer than 0.5.0.
-        if error.code not in ("UNIMPLEMENTED", "FAILED_PRECONDITION") or client.limits.pauses_steps:
+        # Temporal's server lacks the call.
+        if error.code != "UNIMPLEMENTED" or client.limits.pauses_steps:
             raise
         return {}
     return {

@@ -14,8 +14,8 @@ from .client import Client
 LIMIT_MAX = 2**31 - 1
 # The smallest rate, in attempts per second. The server would round a tiny one to 0, which stops the queue.
 RATE_MIN = 1e-6
-# The caller lacks the role, or a node is too old for the call.
-_CANNOT_CREATE = {"PERMISSION_DENIED", "UNIMPLEMENTED", "FAILED_PRECONDITION"}
+# The caller lacks the role, or Temporal's server the call.
+_CANNOT_CREATE = {"PERMISSION_DENIED", "UNIMPLEMENTED"}
 
 
 class _Setting(NamedTuple):
@@ -127,7 +127,7 @@ class Limits:
             if await setting.stored(client, limits) is None:
                 raise UsageError(
                     f"the cluster lacks {setting}, and this process cannot create it ({refusal}): call app.apply_limits() "
-                    "with the role operator. Or give this process the role application, and upgrade all nodes beyond 0.5.0"
+                    "with the role operator. Or give this process the role application"
                 )
 
     async def _listed(self, client: Client) -> list[pb.RunningLimit]:

@@ -10,7 +10,6 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.messages import duration
 from .._wire.names import FORMAT_HEADER
-from .._wire.rules import has_notes
 from .client import Client
 from .functions import Target, is_own
 from .handle import client_of
@@ -57,7 +56,7 @@ async def set_schedule(client: Client, function: Target, id: str, when: str | ti
     action = pb.NewWorkflowExecutionInfo(
         workflow_id=id, input=given.arguments, workflow_task_timeout=duration(function._app._lease), **function._start_fields(given.key)
     )
-    if is_own(function) and (function._app._is_strict or has_notes(given.arguments)):
+    if is_own(function):
         values.put(None, action.header.fields[FORMAT_HEADER])
     await function._app._limits.declare(client)
     with Write("the change of", id, REPEAT, "schedule"):

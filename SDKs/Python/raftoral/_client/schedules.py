@@ -59,14 +59,13 @@ async def _declare(client: Client, function: Target, when: str | timedelta) -> N
     app, schedule_id = function._app, f"{function._app.queue}/{function.name}"
     key = function._key_of((), {})
     text = str(when) if key is None else f"{when} for {key}"
-    # Strictness is part of the declaration, so a rollback to 0.5.0 removes the header that would keep its workers out.
+    # Stored schedules have this text. With another, the declaration would count as changed, and undo an operator's changes.
     declared = values.pack(f"{text} (strict)" if app._is_strict else text).payloads[0]
     action = pb.NewWorkflowExecutionInfo(
         workflow_id=schedule_id, workflow_task_timeout=duration(app._lease), memo={"fields": {"schedule": declared}},
         **function._start_fields(key),
     )  # fmt: skip
-    if app._is_strict:
-        values.put(None, action.header.fields[FORMAT_HEADER])
+    values.put(None, action.header.fields[FORMAT_HEADER])
     schedule: dict[str, object] = {"spec": spec_of(when), "action": {"start_workflow": action}}
     fields: dict[str, Any] = {"schedule_id": schedule_id, "identity": client.identity, "schedule": schedule}
     try:

@@ -11,7 +11,6 @@ from .._wire import values
 from .._wire.codec import TRACE_HEADER
 from .._wire.messages import duration, random_uuid
 from .._wire.names import FORMAT_HEADER
-from .._wire.rules import has_notes
 from .client import Client
 from .functions import Target, check_owner, is_own, rules_of
 from .handle import Handle
@@ -32,8 +31,8 @@ def pack_input(function: Target, args: Sequence[object], kwargs: dict[str, Any])
     return Input(function._callee.input(arguments) if function._callee else arguments, function._key_of(args, kwargs))
 
 
-def _write_header(client: Client, function: Target, request: _Request, *contents: pb.Payloads) -> None:
-    if is_own(function) and (function._app._is_strict or client.settings.store or any(map(has_notes, contents))):
+def _write_header(client: Client, function: Target, request: _Request) -> None:
+    if is_own(function):
         values.put(None, request.header.fields[FORMAT_HEADER])
     if client.settings.is_tracing:
         from opentelemetry import propagate
@@ -84,7 +83,7 @@ async def start(client: Client, function: Target, packed: Input) -> Handle[Any]:
         return await _start_with_signal(client, function, request)
     if worker and "delay" not in options and is_own(function) and worker.takes_start(function):
         request.request_eager_execution = True
-    _write_header(client, function, request, packed.arguments)
+    _write_header(client, function, request)
     with Write("the start of", request.workflow_id, CHECK_FIRST if options.get("reuse") else REPEAT_WITH_ID) as write:
         try:
             encoded = await client.channel.encode(request) if client.settings.codec or client.settings.store else request
@@ -117,7 +116,7 @@ async def _start_with_signal(client: Client, function: Target, request: pb.Signa
     options = function._options
     request.signal_name, value = options["signal"]
     request.signal_input.CopyFrom(rules_of(function).pack_all([value], f"the signal {request.signal_name}"))
-    _write_header(client, function, request, request.input, request.signal_input)
+    _write_header(client, function, request)
     # The server gives the signal to whichever run has the id, so the check comes first.
     known = await find_run(client, request.workflow_id) if "id" in options else None
     if known and not (options.get("reuse") and known.HasField("close_time")):

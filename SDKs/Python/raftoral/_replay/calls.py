@@ -6,7 +6,7 @@ from typing import Any, ParamSpec, TypeVar, Unpack, overload
 
 from .._wire import schema as pb
 from .._wire.messages import command, duration
-from .._wire.rules import digest, has_notes
+from .._wire.rules import digest
 from . import results
 from .definitions import Definition
 from .groups import await_cancellation
@@ -133,7 +133,7 @@ def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: d
     current_task(run).drop_undos()
     arguments = digest(function._parameters, args, kwargs, packed, run.may_have_old_keys)
     keys_name = run.next_id(f"keys {function.name} {options.get('id', '')} {arguments}")
-    header = run.header_for(keys_name, not function._is_remote and (function._app._is_strict or run.has_store or has_notes(packed)), is_awaited)
+    header = run.header_for(keys_name, not function._is_remote, is_awaited)
     child = Child(run, run.next_id(f"child {function.name}"), function.name)
     # The parent's own id would grow with each generation, and repeats after continue-as-new.
     child.workflow_id = options.get("id") or f"{function.name}-{run.key(child.id)}"

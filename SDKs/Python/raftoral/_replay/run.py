@@ -16,7 +16,6 @@ from .._wire.failures import failure_of
 from .._wire.flow_keys import key_attribute, stored_key
 from .._wire.messages import command
 from .._wire.names import FORMAT_HEADER
-from .._wire.rules import has_notes
 from . import internals, results
 from .definitions import Host
 from .draws import Draws
@@ -207,13 +206,13 @@ class Run(RunState):
         self.lost_wakeups = self.lost_wakeups or LostWakeups()
         self.lost_wakeups.ahead.append(wakeup)
 
-    def header_for(self, name: str, needs_format_2: bool, is_awaited: bool = True) -> pb.Header:
+    def header_for(self, name: str, is_own: bool, is_awaited: bool = True) -> pb.Header:
         """For a child or the next run. If a reset or a restore starts that again under this name, it has the same keys."""
         header = pb.Header(fields=self.header.fields if self.header else {})
         values.put(self.key(name), header.fields[KEYS_HEADER])
         if not self.may_have_old_keys:
             values.put(None, header.fields[_NEW_KEYS_HEADER])
-        if needs_format_2:
+        if is_own:
             values.put(None, header.fields[FORMAT_HEADER])
         if is_awaited and self.held_objects:
             values.put(self.held_objects, header.fields[_HELD_HEADER])
@@ -312,9 +311,7 @@ class Run(RunState):
             return command("cancel_workflow_execution")
         step_count = sum(use.number for use in self.step_ids.last.values())
         unread = self.signals.unread()
-        needs_format_2 = self.function._app._is_strict or has_notes(arguments) or any(has_notes(one) for _, one in unread)
-        # A reference that is on its way to this run may reach the next one.
-        header = self.header_for(f"next {step_count} {digest}", needs_format_2 or self.has_store)
+        header = self.header_for(f"next {step_count} {digest}", True)
         if unread:
             carried = values.pack([name for name, _ in unread])
             carried.payloads.extend((packed if packed.payloads else values.pack(None)).payloads[0] for _, packed in unread)

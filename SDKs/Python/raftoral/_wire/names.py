@@ -4,7 +4,7 @@
 STREAM_SIGNAL = "raftoral/stream"
 # The signal that brings a call the state of its object, and the marker that replaces it.
 STATE_NAME = "raftoral/state"
-# The header that keeps a run's first workflow task from the workers of 0.5.0.
+# Marks each start of an app's own function. Only workers that read history format 2 get such a run, and it may get references.
 FORMAT_HEADER = "raftoral-format-2"
 # In the identity of a step's result, the number of its batches follows this. It shows a reader that the last ones are lost.
 BATCH_COUNT_MARK = " batches="

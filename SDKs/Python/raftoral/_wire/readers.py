@@ -1,7 +1,7 @@
-"""Keeps references from runs that a worker of release 0.5 or another SDK may serve.
+"""Keeps references from runs that began in history format 1, or that another SDK may serve.
 
-Such a worker raises an error that code can catch, or drops the details of a failure. No form of a payload makes it stall, so
-the writer asks for the format of the run. Inputs need no check: release 0.5 reads them before any code runs.
+A worker of another SDK raises an error that code can catch, or drops the details of a failure. No form of a payload makes it
+stall, so the writer asks for the format of the run.
 """
 
 import asyncio
@@ -25,8 +25,8 @@ _POLL_SECONDS = 0.2
 _Reader = Literal["able", "absent", "unable", "undecided", "hidden"]
 _REFUSALS = {
     "unable": "began with release 0.5 or another SDK: store the value elsewhere, and pass its address",
-    "undecided": "has not begun, so a worker of release 0.5 may get it: start a worker, and send the value again",
-    "hidden": "may have begun with release 0.5: give this process a role that can read its history",
+    "undecided": "has not begun, so a worker of another SDK may get it: start a worker, and send the value again",
+    "hidden": "may have begun with another SDK: give this process a role that can read its history",
 }
 
 

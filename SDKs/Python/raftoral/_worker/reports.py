@@ -84,7 +84,7 @@ class _Overdue(UsageError):
 
 
 def _has_store(client: Client, step: Step) -> bool:
-    """A worker of release 0.5 may take over a run of format 1, and cannot read references."""
+    """A run of format 1 keeps the cluster's limit, and has no references."""
     return client.settings.store is not None and step.run.rules.format > 1
 
 

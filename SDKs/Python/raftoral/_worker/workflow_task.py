@@ -148,7 +148,7 @@ class WorkflowTask(Decisions):
         if self.pausing:
             await self.worker.client.require_pauses(f"the step {self.pausing.id}", self.worker.lease, self.pausing.is_bound)
         run = self.entry.run
-        # A worker of release 0.5 may take over a run of format 1, and cannot read references.
+        # A run of format 1 keeps the cluster's limit, and has no references.
         if run.has_store and run.rules.format > 1:
             await self.runs.large.offload(run.workflow_id, completion, run.parent, moves_all)
         return await self.encode(completion) if self.worker.client.settings.codec or run.has_store else completion

@@ -8,7 +8,7 @@ import type * as api from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { encodingOf } from "../wire/values";
 import { type Client, codeOf } from "./client";
-import { checkReader, storedEvents } from "./runs";
+import { storedEvents } from "./runs";
 import { REPEAT, Write } from "./writes";
 
 const PAUSE = /^(paused|doubt):([\w-]{1,64}):(\d{1,15}):(.+)$/s;
@@ -52,7 +52,6 @@ export class Pause {
 
   async complete(result: api.Payloads): Promise<void> {
     const { client, execution } = this;
-    await checkReader(client, execution.workflowId, result);
     const payloads = result.payloads.map((one) => (encodingOf(one) === "json/plain" ? one : withNotes(one, { answer: true })));
     // A `StepResult` is no payload to the codec, so the value passes that within another request.
     const carrier = "SignalWorkflowExecution";

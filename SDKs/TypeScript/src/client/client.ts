@@ -148,18 +148,15 @@ export class Client {
     const [option, lack, remedy] = isBound
       ? ["the option undo", "let a compensation wait for its step", "call the saga's undo(…) before the step"]
       : ['onMaxAttempts: "pause"', "pause steps", 'choose "fail"'];
-    throw new UsageError(
-      `${chooser} has ${option}, but this server cannot ${lack}: ` +
-        `use a Raftoral cluster whose nodes are all newer than 0.5.0, or ${remedy}`,
-    );
+    throw new UsageError(`${chooser} has ${option}, but this server cannot ${lack}: use a Raftoral cluster, or ${remedy}`);
   }
 
   async requireObjects(user: string, patience = this.settings.timeout): Promise<void> {
     await this.ready();
     if (await this.offers("hasObjects", patience)) return;
     throw new UsageError(
-      `${user} cannot be used, because this server or namespace has no objects: use a Raftoral cluster whose nodes are all ` +
-        "newer than 0.5.0, and a namespace without older workflow ids that begin with 'raftoral/object/'",
+      `${user} cannot be used, because this server or namespace has no objects: use a Raftoral cluster, ` +
+        "and a namespace without older workflow ids that begin with 'raftoral/object/'",
     );
   }
 

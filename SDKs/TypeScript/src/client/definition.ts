@@ -9,7 +9,6 @@ import { duration } from "../wire/durations";
 import { keyAttribute, keyText } from "../wire/flow-keys";
 import { FORMAT_HEADER } from "../wire/names";
 import { has, type Init } from "../wire/protobuf";
-import { hasNotes } from "../wire/rules";
 import * as api from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { traceHeader } from "../wire/traces";
@@ -18,7 +17,7 @@ import { type Client, codeOf } from "./client";
 import { type Owner, packSignal, RunHandle, rulesOf } from "./handle";
 import type { Limits } from "./limits";
 import { Selection } from "./lists";
-import { checkOwner, checkReader, findRun } from "./runs";
+import { checkOwner, findRun } from "./runs";
 import { Scheduled, setSchedule } from "./scheduled";
 import type { Declaration } from "./schedules";
 import { CHECK_FIRST, REPEAT_WITH_ID, Write } from "./writes";
@@ -65,7 +64,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     const input = rules.pack(args, what, client.settings.logger);
     const start = this.startFields(id, input, true, this.keyOf(args));
     if (this.declared.schema) await rules.validated(rules.unpack(input), this.declared.schema, what);
-    if (this.body && (rules.isStrict || hasNotes(input))) start.header = { fields: { [FORMAT_HEADER]: put(undefined) } };
+    if (this.body) start.header = { fields: { [FORMAT_HEADER]: put(undefined) } };
     await this.app.limits.declare(client);
     return setSchedule(client, this, id, when, start);
   }
@@ -110,9 +109,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     if (delay) request.workflowStartDelay = duration(delay);
     if (client.settings.tracing) request.header = traceHeader(client.settings.tracing);
     const message = signal && (await packSignal(rules, client, ...signal));
-    if (this.body && (rules.isStrict || client.settings.store || hasNotes(input) || (message && hasNotes(message[1])))) {
-      request.header = { fields: { ...request.header?.fields, [FORMAT_HEADER]: put(undefined) } };
-    }
+    if (this.body) request.header = { fields: { ...request.header?.fields, [FORMAT_HEADER]: put(undefined) } };
     if (message) return this.startWithSignal(client, id, { ...request, signalName: message[0], signalInput: message[1] });
     request.requestEagerExecution = !delay && Boolean(this.body) && client.worker?.takesStart(this);
     const write = new Write("the start of", id, reuse ? CHECK_FIRST : REPEAT_WITH_ID);
@@ -136,7 +133,6 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     // The server gives the signal to whichever run has the id, so the check comes first.
     const known = this.chosen.id ? await findRun(client, id) : undefined;
     if (known && !(this.chosen.reuse && has(known, "closeTime"))) await checkOwner(client, this, known, ID_REMEDY);
-    if (known && !has(known, "closeTime")) await checkReader(client, id, request.signalInput);
     const write = new Write("the start with a signal of", id, CHECK_FIRST);
     const { runId, started } = await client.ask("SignalWithStartWorkflowExecution", request).catch(write.fail);
     if (started || known?.execution.runId === runId) return new RunHandle(this, id, client, runId);

@@ -76,8 +76,8 @@ async function pausedSteps(client: Client, { workflowId, runId }: api.WorkflowEx
       pause: pauseOf(runId, one),
     }));
   } catch (error) {
-    // A cluster refuses the call until all its nodes are newer than 0.5.0.
-    if (!["UNIMPLEMENTED", "FAILED_PRECONDITION"].includes(codeOf(error)) || client.limits.pausesSteps) throw error;
+    // Temporal's server lacks the call.
+    if (codeOf(error) !== "UNIMPLEMENTED" || client.limits.pausesSteps) throw error;
     return [];
   }
 }

@@ -12,7 +12,7 @@ import { Pause } from "./answers";
 import { type Client, codeOf } from "./client";
 import { describe } from "./descriptions";
 import { infoOf, statusOf } from "./lists";
-import { checkOwner, checkReader, lastEvent } from "./runs";
+import { checkOwner, lastEvent } from "./runs";
 import { readStream } from "./streams";
 import { CHECK_FIRST, REPEAT, Write } from "./writes";
 
@@ -148,7 +148,6 @@ export class RunHandle implements Handle<unknown> {
     const client = this.client();
     const [signalName, input] = await packSignal(this.#rules, client, signal, value);
     const request = { workflowExecution: this.execution(), signalName, input, requestId: randomUUID() };
-    await checkReader(client, this.id, input);
     try {
       await client.ask("SignalWorkflowExecution", request);
     } catch (error) {
@@ -183,7 +182,6 @@ export class RunHandle implements Handle<unknown> {
   async query<T>(name: string, args: unknown[] = []): Promise<T> {
     const query = { queryType: name, queryArgs: this.packList(args, `the query ${name}`) };
     const client = this.client();
-    await checkReader(client, this.id, query.queryArgs);
     const answer = await client.ask("QueryWorkflow", { execution: this.execution(), query });
     // The request has no condition for a rejection, so only a pause causes one.
     if (has(answer, "queryRejected")) {
@@ -200,7 +198,6 @@ export class RunHandle implements Handle<unknown> {
       meta: { updateId: id ?? randomUUID(), identity: client.identity },
       input: { name, args: this.packList(args, `the update ${name}`) },
     };
-    await checkReader(client, this.id, request.input.args);
     let answer: Pick<api.UpdateWorkflowExecutionResponse, "outcome" | "stage" | "updateRef"> | undefined;
     try {
       while (!answer || !has(answer, "outcome")) {

@@ -10,8 +10,8 @@ import { type Client, codeOf } from "./client";
 const LIMIT_MAX = 2 ** 31 - 1;
 // The smallest rate, in attempts per second. The server would round a tiny one to 0, which stops the queue.
 const RATE_MIN = 1e-6;
-// The caller lacks the role, or a node is too old for the call.
-const CANNOT_CREATE = ["PERMISSION_DENIED", "UNIMPLEMENTED", "FAILED_PRECONDITION"];
+// The caller lacks the role, or Temporal's server the call.
+const CANNOT_CREATE = ["PERMISSION_DENIED", "UNIMPLEMENTED"];
 const CANNOT_LIST: Record<string, string> = {
   UNIMPLEMENTED: "this server does not support them: use a Raftoral cluster, or remove them from the code",
   PERMISSION_DENIED:
@@ -126,7 +126,7 @@ export class Limits {
       if ((await setting.stored(client, limits)) !== undefined) continue;
       throw new UsageError(
         `the cluster lacks ${setting}, and this process cannot create it (${refusal.message}): call app.applyLimits() ` +
-          "with the role operator. Or give this process the role application, and upgrade all nodes beyond 0.5.0",
+          "with the role operator. Or give this process the role application",
       );
     }
   }

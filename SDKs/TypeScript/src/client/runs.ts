@@ -1,14 +1,9 @@
 // Finds runs, and follows them through continue-as-new, resets and repairs.
 
 import { UsageError } from "../errors";
-import { pathText } from "../wire/json";
 import { calledKey } from "../wire/object-ids";
-import { FORMAT_2, newFormOf } from "../wire/rules";
 import * as api from "../wire/schema";
 import { type Client, codeOf } from "./client";
-
-// A page of this size usually has the first workflow task.
-const FIRST_EVENT_COUNT = 16;
 
 /** Returns nothing if there is none, or if the caller may start runs but not read them. */
 export async function findRun(client: Client, id: string, runId = ""): Promise<api.WorkflowExecutionInfo | undefined> {
@@ -35,29 +30,6 @@ export async function checkOwner(
     `the id '${workflowId}' belongs to a run of '${run.type.name}' in the queue '${run.taskQueue}', ` +
       `and not of '${name}' in '${queue}': ${remedy}`,
   );
-}
-
-/** False if no workflow task has decided that yet, or if the caller may not read runs. */
-async function hasFormat1(client: Client, workflowId: string): Promise<boolean> {
-  try {
-    for await (const page of client.pages({ execution: { workflowId }, maximumPageSize: FIRST_EVENT_COUNT })) {
-      const first = page.find((event) => event.eventType === api.EventType.WORKFLOW_TASK_COMPLETED);
-      if (!first) continue;
-      // Release 0.5.0 records no name.
-      const { sdkName, langUsedFlags } = first.workflowTaskCompletedEventAttributes.sdkMetadata;
-      return /^(raftoral-(python|typescript))?$/.test(sdkName) && !langUsedFlags.includes(FORMAT_2.format);
-    }
-  } catch (error) {
-    if (!["NOT_FOUND", "PERMISSION_DENIED"].includes(codeOf(error))) throw error;
-  }
-  return false;
-}
-
-/** Refuses values that an older worker of the run would misread, because it ignores their notes. Only such values cost a call. */
-export async function checkReader(client: Client, id: string, values: api.Payloads): Promise<void> {
-  const form = values.payloads.map(newFormOf).find(Boolean);
-  if (!form || !(await hasFormat1(client, id))) return;
-  throw new UsageError(`the run '${id}' began with an older SDK, and would misread ${pathText(form[0])}: send that as a string`);
 }
 
 export function nextRunId(last: api.HistoryEvent): string {

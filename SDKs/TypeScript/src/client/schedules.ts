@@ -61,9 +61,9 @@ export function specOf(when: string | number): Init<api.ScheduleSpec> {
 async function declareSchedule(client: Client, { scheduleId, when, start, isStrict }: Declaration): Promise<void> {
   const key = start.searchAttributes && storedKey(start.searchAttributes as api.SearchAttributes);
   const text = key === undefined ? String(when) : `${when} for ${key}`;
-  // Strictness is part of the declaration, so a rollback to 0.5.0 removes the header that would keep its workers out.
+  // Stored schedules have this text. With another, the declaration would count as changed, and undo an operator's changes.
   const declared = put(isStrict ? `${text} (strict)` : text);
-  const header = isStrict ? { fields: { [FORMAT_HEADER]: put(undefined) } } : undefined;
+  const header = { fields: { [FORMAT_HEADER]: put(undefined) } };
   const schedule: Init<api.Schedule> = {
     spec: specOf(when),
     action: { startWorkflow: { ...start, header, memo: { fields: { schedule: declared } } } },

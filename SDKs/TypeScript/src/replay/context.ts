@@ -177,8 +177,11 @@ class RunContext implements Context {
     const { id = `${fn.name}-${uuid5(run.originalId, control)}`, reuse = !fn.chosen.id, delay, signal } = fn.chosen;
     if (delay || signal) run.refuse("a child can have no delay or signal: sleep before it, or send the signal after its start");
     const input = run.store(args, `the input of ${fn.name}`);
-    const header = run.headerFor(run.nextId(`keys ${fn.name} ${fn.chosen.id ?? ""} ${digest(input)}`), isAwaited);
-    if (fn.body) run.markFormat(header, input);
+    const header = run.headerFor(
+      run.nextId(`keys ${fn.name} ${fn.chosen.id ?? ""} ${digest(input)}`),
+      Boolean(fn.body),
+      isAwaited,
+    );
     const parentClosePolicy = isAwaited ? ParentClosePolicy.REQUEST_CANCEL : ParentClosePolicy.ABANDON;
     const fields = fn.startFields(id, input, reuse, run.childKey(fn, args));
     const child = new Child(run, control, {

@@ -8,7 +8,6 @@ import { keyAttribute, storedKey } from "../wire/flow-keys";
 import { FORMAT_HEADER, HELD_HEADER } from "../wire/names";
 import { objectIdOf } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
-import { hasNotes } from "../wire/rules";
 import * as api from "../wire/schema";
 import { bytesOf, JSON_PLAIN, pack, put, take } from "../wire/values";
 import type { Startable } from "./host";
@@ -206,25 +205,17 @@ export class Run extends RunState {
   }
 
   /** For a child or the next run. If a reset or a restore starts that again under this name, it has the same keys. */
-  headerFor(name: string, isAwaited = true): api.Header {
+  headerFor(name: string, isOwn: boolean, isAwaited = true): api.Header {
     const fields: api.Header["fields"] = { ...this.header?.fields, [KEYS_HEADER]: put(uuid5(this.originalId, name)) };
     if (isAwaited && this.heldKeys) fields[HELD_HEADER] = put(this.heldKeys);
+    if (isOwn) fields[FORMAT_HEADER] = put(true);
     return { fields };
   }
 
-  /** Keeps a new run of the app's own function from workers that would misread it or a later reference, or would not be strict. */
-  markFormat({ fields }: api.Header, input: api.Payloads): void {
-    if (this.host.app.isStrict || this.hasStore || hasNotes(input)) fields[FORMAT_HEADER] = put(true);
-  }
-
   private nextRun(input: api.Payloads): Init<api.Command> {
-    const header = this.headerFor(`next ${this.stepIds.count} ${digest(input)}`);
+    const header = this.headerFor(`next ${this.stepIds.count} ${digest(input)}`, true);
     const carried = this.signals.carried();
-    this.markFormat(header, input);
-    if (carried) {
-      header.fields[SIGNALS_HEADER] = carried.header;
-      this.markFormat(header, carried.packed);
-    }
+    if (carried) header.fields[SIGNALS_HEADER] = carried;
     return {
       commandType: api.CommandType.CONTINUE_AS_NEW_WORKFLOW_EXECUTION,
       continueAsNewWorkflowExecutionCommandAttributes: {

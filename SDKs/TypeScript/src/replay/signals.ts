@@ -2,7 +2,7 @@
 
 import { Unfit, UsageError } from "../errors";
 import { decode, encode } from "../wire/protobuf";
-import type { Payload, Payloads } from "../wire/schema";
+import type { Payload } from "../wire/schema";
 import { pack, put, take } from "../wire/values";
 import { marker, summarized, UNFIT_MARKER } from "./markers";
 import type { Operation } from "./operation";
@@ -48,11 +48,11 @@ export class Signals {
   }
 
   /** The unread signals for the next run, if there are any. */
-  carried(): { packed: Payloads; header: Payload } | undefined {
+  carried(): Payload | undefined {
     const arrivals = [...this.unread.values()].flat();
     if (!arrivals.length) return undefined;
     const packed = { payloads: [put(arrivals.map(({ name }) => name)), ...arrivals.map(({ payload }) => payload)] };
-    return { packed, header: put(encode("Payloads", this.run.host.checked(packed, "the list of unread signals"))) };
+    return put(encode("Payloads", this.run.host.checked(packed, "the list of unread signals")));
   }
 
   /** Ends the wait with the oldest signal of this name that fits, if there is one. */

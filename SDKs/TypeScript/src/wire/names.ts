@@ -2,7 +2,7 @@
 
 /** The signal that stores a batch of a stream. */
 export const STREAM_SIGNAL = "raftoral/stream";
-/** The header that keeps a run's first workflow task from the workers of 0.5.0. */
+/** Marks each start of an app's own function. Only workers that read history format 2 get such a run, and it may get references. */
 export const FORMAT_HEADER = "raftoral-format-2";
 /** In the identity of a step's result, the number of its batches follows this. It shows a reader that the last ones are lost. */
 export const BATCH_COUNT_MARK = " batches=";

@@ -58,7 +58,7 @@ export function notesOf(payload?: Payload): Notes {
 }
 
 /** The first part of a value that the SDKs of format 1 have refused to write. Those ignore notes, also malformed ones. */
-export function newFormOf(payload: Payload): Form | undefined {
+function newFormOf(payload: Payload): Form | undefined {
   try {
     const notes = notesOf(payload);
     // Only Python writes shapes, and its bytes are not those of `Buffer.toJSON`.
@@ -178,11 +178,6 @@ export class Rules {
 export const FORMAT_1 = new Rules(1, false);
 export const FORMAT_2 = new Rules(2, false);
 export const STRICT = new Rules(2, true);
-
-/** Whether a worker of format 1 would read these values otherwise. */
-export function hasNotes(packed: Payloads): boolean {
-  return packed.payloads.some((payload) => NOTES_KEY in payload.metadata || encodingOf(payload) === "binary/plain");
-}
 
 /** The values as format 1 writes them, because a reset can change a run's format, but not its keys. */
 export function withoutNotes(packed: Payloads): Payloads {

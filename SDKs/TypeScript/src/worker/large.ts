@@ -103,7 +103,7 @@ export class LargeValues {
   async sealCompletion(run: Run, whole: Buffer, movesAll = false): Promise<Buffer> {
     const { client } = this;
     const name = "RespondWorkflowTaskCompletedRequest";
-    // A worker of release 0.5 may take over a run of format 1, and cannot read references.
+    // A run of format 1 keeps the cluster's limit, and has no references.
     const rest = run.rules.format > 1 ? await this.offload(run.workflowId, name, whole, run.parent, movesAll) : whole;
     const data = await client.seal("RespondWorkflowTaskCompleted", rest, true);
     // The server would fail the run for what has stayed and is too large.

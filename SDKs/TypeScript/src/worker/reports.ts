@@ -60,7 +60,7 @@ function shortened(failure: Init<Failure>, error: unknown): Outcome {
 /** Also pauses a step that has failed, because an outage must not change the details that its function gets. */
 class Overdue extends UsageError {}
 
-/** A worker of release 0.5 may take over a run of format 1, and cannot read references. */
+/** A run of format 1 keeps the cluster's limit, and has no references. */
 function hasStore({ client }: Lease, step?: Step): boolean {
   return client.settings.store !== undefined && step !== undefined && step.run.rules.format > 1;
 }

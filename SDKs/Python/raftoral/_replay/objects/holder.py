@@ -68,7 +68,7 @@ class Holder:
         if key is None or grant is None:
             raise UsageError(
                 f"{objects.name} is a class of objects, but the server has given this run no key: "
-                "call it as method.of(key), on a Raftoral cluster whose nodes are all newer than 0.5.0"
+                "call it as method.of(key), on a Raftoral cluster"
             )
         self.key, self.object_id, self.type = key, object_id(objects.name, key), objects._state
         self.granted_time = grant.event_time.seconds + grant.event_time.nanos / 1e9

@@ -89,8 +89,7 @@ export class Batches extends Window {
     const data = bundle({ ...common, first, slots, isOnly: count === plan.count }, [{ data: plan.template }, ...entries]);
     const name = `${this.id} items ${first} to ${first + count - 1}`;
     const input = run.store([data], `the input of ${name}`);
-    const header = run.headerFor(name);
-    run.markFormat(header, input);
+    const header = run.headerFor(name, true);
     new Member(this, name, first, {
       workflowId,
       input,

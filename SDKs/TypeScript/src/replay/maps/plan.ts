@@ -3,7 +3,6 @@
 import { createHash } from "node:crypto";
 import { Mismatch } from "../../errors";
 import { keyAttribute } from "../../wire/flow-keys";
-import { FORMAT_HEADER } from "../../wire/names";
 import { encode } from "../../wire/protobuf";
 import { FORMAT_2 } from "../../wire/rules";
 import { checkNames } from "../../wire/settings";
@@ -81,8 +80,7 @@ export function planMap(run: Run, fn: Startable, items: Iterable<unknown>, optio
   const listed = checkedItems(run, fn, items, options?.limit);
   checkNames(options, ["limit"]);
   const id = run.nextId(`map ${fn.name}`);
-  const header = run.headerFor(id);
-  if (fn.body) header.fields[FORMAT_HEADER] = put(true);
+  const header = run.headerFor(id, Boolean(fn.body));
   const template = encode(START, { ...fn.startFields(`${fn.name}-${uuid5(run.originalId, id)}`), header });
   const { occurrences } = run.ownMaps();
   const whole = createHash("sha256");

@@ -6,7 +6,7 @@ import { milliseconds } from "../../wire/durations";
 import { ending, errorOf } from "../../wire/failures";
 import { isRecord } from "../../wire/json";
 import type { Model } from "../../wire/models";
-import { DELAY_HEADER, FORMAT_HEADER, SAGA_HEADER } from "../../wire/names";
+import { DELAY_HEADER, SAGA_HEADER } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
 import { type Notes, notesOf, STRICT, withNotes } from "../../wire/rules";
 import { type Command, CommandType, type Header, ParentClosePolicy, type Payloads } from "../../wire/schema";
@@ -71,8 +71,7 @@ export class PlannedCall {
     const { id, delay } = fn.chosen;
     const isAwaited = this.purpose !== "start";
     const keys = run.nextId(`keys ${this.name} ${id ?? ""} ${digestOfValues(input)}`);
-    const header = run.headerFor(keys, isAwaited);
-    header.fields[FORMAT_HEADER] = put(true);
+    const header = run.headerFor(keys, true, isAwaited);
     if (delay) header.fields[DELAY_HEADER] = put(Math.min(Math.max(Math.ceil(milliseconds(delay)), 0), Number.MAX_SAFE_INTEGER));
     this.isInSaga = run.sagas.size > 0;
     if (this.isInSaga) header.fields[SAGA_HEADER] = put(run.firstRunId);

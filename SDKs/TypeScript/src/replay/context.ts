@@ -89,6 +89,7 @@ class RunContext implements Context {
   readonly #bound: Partial<Record<Call, Handler>> = {};
 
   // Each call first checks that the function itself makes it. It is bound on demand, so that a function can take `{ step }`.
+  // The class has no name yet while its static parts run in a bundle of esbuild 0.17.
   static {
     for (const [name, waits] of Object.entries(WAITS) as [Call, boolean][]) {
       const method = RunContext.prototype[name] as Handler;

@@ -16,7 +16,7 @@ from support.reference_data import REPOSITORY
 
 LANGUAGES = {"python": "python"} | dict.fromkeys(("nodejs", "bun", "deno", "minified"), "typescript")
 # What the workers, and the tests that have the SDK in their own process, import besides the SDK's dependencies.
-TEST_PACKAGES = ["anyio", "fsspec", "grpcio-tools", "hypothesis", "pydantic", "pytest", "sqlmodel", "temporalio"]
+TEST_PACKAGES = ["anyio", "fsspec", "grpcio-tools", "hypothesis", "pytest", "sqlmodel", "temporalio"]
 # No runtime may report to its maker, or look for updates.
 QUIET = ["env", "DO_NOT_TRACK=1", "DENO_NO_UPDATE_CHECK=1"]
 

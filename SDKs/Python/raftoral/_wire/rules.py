@@ -59,8 +59,8 @@ def _readable(source: Any, what: str) -> Hint:
             return hint
     except NameError as error:
         raise UsageError(f"the type hint of {what} is needed at run time, but {error}: import it in its module") from None
-    remedy = "use a JSON type, a dataclass or a pydantic model, and name its class" if values.HAS_PYDANTIC else "install pydantic"
-    for owner in hint.records if values.HAS_PYDANTIC else ():
+    remedy = "use a JSON type, a dataclass or a pydantic model, and name its class"
+    for owner in hint.records:
         for name, field in owner.fields.items():
             if not owner.is_readable and not field.is_readable:
                 remedy = f"{owner}.{name} has the type {field}, so copy what you need into a class whose fields can be stored"

@@ -4,7 +4,6 @@ This is all of history format 1, and serves the SDK's own values. Pydantic conve
 """
 
 import functools
-import importlib.util
 import inspect
 import json
 import types
@@ -18,7 +17,6 @@ from .._errors import Unstorable, UsageError
 from . import schema as pb
 from .stored.annotations import annotations, resolved, signature, unwrapped
 
-HAS_PYDANTIC = importlib.util.find_spec("pydantic") is not None
 NOTES_KEY = "raftoral-notes"
 # The notes as a codec has encoded them.
 SEALED_NOTES_KEY = "raftoral-sealed-notes"
@@ -34,8 +32,6 @@ CODEC_REMEDY = "pass the codec that wrote it as the option `codec` of connect or
 
 
 def jsonable(value: object) -> Any:
-    if not HAS_PYDANTIC:
-        raise TypeError(f"{type(value).__name__} is not a JSON type, and pydantic is not installed")
     from pydantic_core import to_jsonable_python
 
     # An alias may hold for only one direction, whereas a name holds for both.
@@ -107,26 +103,11 @@ def check_size(message: Message, what: str, byte_count_max: int) -> None:
         raise Unstorable(f"{what} has {size} bytes, and may have {byte_count_max}: store it elsewhere, and pass its address")
 
 
-def _is_of_json(hint: Any) -> bool:
-    if (origin := typing.get_origin(hint)) is None:
-        return hint in JSON_TYPES or hint is Any
-    parts = typing.get_args(hint)
-    if origin is dict and parts and parts[0] not in (str, Any):
-        return False
-    return origin is typing.Literal or origin in (list, dict, types.UnionType, typing.Union) and all(map(_is_of_json, parts))
-
-
 @functools.lru_cache(maxsize=1_000)
 def _reader(hint: Any) -> Callable[[bytes], Any]:
-    if HAS_PYDANTIC:
-        from pydantic import TypeAdapter
+    from pydantic import TypeAdapter
 
-        if "by_name" not in inspect.signature(TypeAdapter.validate_json).parameters:
-            raise UsageError("stored values need pydantic 2.11 or later: upgrade it")
-        return functools.partial(TypeAdapter(hint).validate_json, by_name=True)
-    if _is_of_json(hint):
-        return json.loads
-    raise UsageError(f"only pydantic can read a stored value as {hint}: install it")
+    return functools.partial(TypeAdapter(hint).validate_json, by_name=True)
 
 
 def take(payload: pb.Payload, hint: Any = Any) -> Any:
@@ -146,8 +127,6 @@ def take(payload: pb.Payload, hint: Any = Any) -> Any:
         value = from_json(payload.data)
         if hint is Any or type(value) is hint or hint is type(None):
             return value
-        if not HAS_PYDANTIC and (hint, type(value)) != (float, int):
-            raise ValueError(f"a stored value is of the type {type(value).__name__}, but its type hint says {hint.__name__}")
     return _reader(hint)(payload.data)
 
 

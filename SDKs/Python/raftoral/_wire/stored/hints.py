@@ -2,7 +2,6 @@
 
 import collections
 import functools
-import inspect
 import types
 import typing
 from collections.abc import Iterable, Iterator, Mapping
@@ -10,8 +9,7 @@ from datetime import date, datetime
 from enum import Enum
 from typing import Annotated, Any, Literal, Self, TypeVar
 
-from ..._errors import UsageError
-from ..values import HAS_PYDANTIC, JSON_TYPES
+from ..values import JSON_TYPES
 from .records import CACHED_TYPE_COUNT_MAX, Unresolved, class_hints, generic_origin, record_of
 
 # The parts of one hint that are examined. A generic class that nests itself can have endless ones.
@@ -221,12 +219,8 @@ class Hint:
     @functools.cached_property
     def adapter(self) -> Any:
         """Pydantic's `TypeAdapter`, if it can make one."""
-        if not HAS_PYDANTIC:
-            return None
         from pydantic import TypeAdapter
 
-        if "by_name" not in inspect.signature(TypeAdapter.validate_json).parameters:
-            raise UsageError("stored values need pydantic 2.11 or later: upgrade it")
         try:
             adapter = TypeAdapter(self.source)
             adapter.rebuild()
@@ -250,7 +244,7 @@ class Hint:
         for member in self.bare_members:
             is_container = any(map(member.admits, (list, tuple, set, frozenset, dict, collections.deque, Iterator)))
             is_scalar = member.cls and issubclass(member.cls, str | int | float | bytes | bytearray | None)
-            is_known = is_container or is_scalar or member.is_named_tuple or member.record and HAS_PYDANTIC
+            is_known = is_container or is_scalar or member.is_named_tuple or member.record
             if member.record and member.record.is_pydantic:
                 return True
             if is_known and all(part._is_readable(outer | {self}) for part in member.parts):

@@ -13,7 +13,7 @@ from datetime import datetime, time
 from enum import Enum
 from typing import Any, cast
 
-from ..values import HAS_PYDANTIC, check_secret, jsonable, to_json
+from ..values import check_secret, jsonable, to_json
 from .hints import hint_of
 from .labels import labels_of
 from .normalizing import normalized
@@ -105,7 +105,7 @@ class Writer:
             return data, self.shape("inexact", shape) if loses_zone else shape
         if kind := _CONTAINER_KINDS.get(cls):
             return self.mapping(kind, value, given) if kind in MAPPINGS else self.sequence(kind, value, given)
-        if HAS_PYDANTIC and not isinstance(value, Enum) and (record := record_of(cls)):
+        if not isinstance(value, Enum) and (record := record_of(cls)):
             return self.record(record, value, given)
         if isinstance(value, Iterator) and (given is not MISSING or not self.may_consume):
             raise _Custom

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Makes .venv with the Python packages that the tests and Examples/Python use, once; prints the path of its python.
 #   venv.sh [Examples]    only what Examples/Python uses
+#   venv.sh [SDKs]        also what builds the wheels
 set -euo pipefail
 cd "$(dirname "$0")/.."
 (($#)) || set -- Tests Examples

@@ -1,14 +1,15 @@
-"""The Python wheels: https://packaging.python.org/specifications/binary-distribution-format/. package_program.py has the facts."""
+"""The Python wheels. setuptools builds that of the SDK, and `wheel` repacks it with the program. package_program.py has the facts."""
 
-import base64
-import hashlib
+import functools
+import os
 import platform
-import time
-import tomllib
-import zipfile
+import re
+import shutil
+import subprocess
+import tempfile
 from pathlib import Path
 
-from package_program import DESCRIPTION, ROOT, SUMMARY, Program
+from package_program import DESCRIPTION, ROOT, Program, output
 
 SDK = ROOT / "SDKs/Python"
 # The newest GLIBCXX_3.4.N that each manylinux_2_X promises, as auditwheel lists them.
@@ -28,53 +29,52 @@ def platform_tag(program: Program) -> str:
     return f"manylinux_2_{max(program.newest_symbols('GLIBC_2.'), promising[0])}_{platform.machine()}"
 
 
-def record(path: str, data: bytes) -> str:
-    return f"{path},sha256={base64.urlsafe_b64encode(hashlib.sha256(data).digest()).decode().rstrip('=')},{len(data)}\n"
+@functools.cache
+def python() -> str:
+    return output(ROOT / "scripts/venv.sh", "SDKs").strip()
 
 
-def extra_fields(extra: str, requirements: list[str]) -> str:
-    return f"Provides-Extra: {extra}\n" + "".join(f'Requires-Dist: {name}; extra == "{extra}"\n' for name in requirements)
-
-
-def build_wheel(program: Program, folder: Path) -> Path:
-    """The program and the SDK. The program also serves Pythons that are too old for the SDK."""
-    data = {f"data/{path}": text.encode() for path, text in program.completions("site-functions").items()}
-    return write_wheel(program, folder, platform_tag(program), {"scripts/raftoral": program.path.read_bytes(), **data})
+def run_module(program: Program, *arguments: str | Path) -> None:
+    environment = os.environ | {"SOURCE_DATE_EPOCH": str(program.time)}
+    subprocess.run([python(), "-m", *arguments], env=environment, stdout=subprocess.DEVNULL, check=True)
 
 
 def build_sdk_wheel(program: Program, folder: Path) -> Path:
     """It has a folder of its own, so that `raftoral-*.whl` matches one file."""
-    (folder / "sdk").mkdir(exist_ok=True)
-    return write_wheel(program, folder / "sdk", "any", {})
-
-
-def write_wheel(program: Program, folder: Path, system: str, program_files: dict[str, bytes]) -> Path:
-    version, tag = program.version.replace("-dev", ".dev0"), f"py3-none-{system}"
-    info, project = f"raftoral-{version}.dist-info", tomllib.loads((SDK / "pyproject.toml").read_text())["project"]
-    oldest = project["requires-python"].removeprefix(">=")
-    metadata = (
-        f"Metadata-Version: 2.1\nName: raftoral\nVersion: {version}\nSummary: {SUMMARY.capitalize()}\nLicense: Apache-2.0\n"
-        + "".join(f'Requires-Dist: {name}; python_version >= "{oldest}"\n' for name in project["dependencies"])
-        + "".join(extra_fields(*extra) for extra in project["optional-dependencies"].items())
-        + f"Requires-Python: >={'3.9' if program_files else oldest}\nDescription-Content-Type: text/markdown\n\n"
-        + (DESCRIPTION + USAGE if program_files else project["description"])
-    )
-    sources = sorted(path for path in SDK.glob("raftoral/**/*") if path.suffix in (".py", ".pyi", ".typed", ".binpb"))
-    is_pure = str(not program_files).lower()
-    files = {
-        **{str(path.relative_to(SDK)): path.read_bytes() for path in sources},
-        **{f"raftoral-{version}.data/{path}": data for path, data in program_files.items()},
-        f"{info}/licenses/LICENSE": (ROOT / "LICENSE").read_bytes(),
-        f"{info}/licenses/THIRD-PARTY": program.licenses.encode(),
-        f"{info}/entry_points.txt": f"[pytest11]\nraftoral = {project['entry-points']['pytest11']['raftoral']}\n".encode(),
-        f"{info}/METADATA": metadata.encode(),
-        f"{info}/WHEEL": f"Wheel-Version: 1.0\nGenerator: raftoral\nRoot-Is-Purelib: {is_pure}\nTag: {tag}\n".encode(),
-    }
-    files[f"{info}/RECORD"] = ("".join(record(path, data) for path, data in files.items()) + f"{info}/RECORD,,\n").encode()
-    wheel = folder.resolve() / f"raftoral-{version}-{tag}.whl"
-    with zipfile.ZipFile(wheel, "w") as archive:
-        for path, data in files.items():
-            entry = zipfile.ZipInfo(path, time.gmtime(program.time)[:6])
-            entry.external_attr = (0o100755 if ".data/scripts/" in path else 0o100644) << 16
-            archive.writestr(entry, data, zipfile.ZIP_DEFLATED)
+    # In the repository, setuptools would leave files behind, and pack those of an earlier build again.
+    with tempfile.TemporaryDirectory() as project:
+        shutil.copytree(SDK / "raftoral", f"{project}/raftoral", ignore=shutil.ignore_patterns("__pycache__"))
+        for file in SDK / "pyproject.toml", ROOT / "LICENSE":
+            shutil.copy(file, project)
+        run_module(program, "pip", "wheel", "--no-index", "--no-deps", "--no-build-isolation", "--wheel-dir", folder / "sdk", project)
+    [wheel] = folder.resolve().glob("sdk/raftoral-*.whl")
     return wheel
+
+
+def build_wheel(program: Program, folder: Path) -> Path:
+    """The wheel that `build_sdk_wheel` has written, with the program."""
+    [sdk_wheel] = folder.glob("sdk/raftoral-*.whl")
+    with tempfile.TemporaryDirectory() as unpacked:
+        run_module(program, "wheel", "unpack", "--dest", unpacked, sdk_wheel)
+        [info] = Path(unpacked).glob("*/*.dist-info")
+        data = info.with_suffix(".data")
+        (data / "scripts").mkdir(parents=True)
+        shutil.copy(program.path, data / "scripts/raftoral")
+        for path, text in program.completions("site-functions").items():
+            (file := data / "data" / path).parent.mkdir(parents=True)
+            file.write_text(text)
+        (info / "licenses/THIRD-PARTY").write_text(program.licenses)
+        (info / "METADATA").write_text(metadata_with_program((info / "METADATA").read_text()))
+        tags = (info / "WHEEL").read_text().replace("py3-none-any", f"py3-none-{platform_tag(program)}")
+        (info / "WHEEL").write_text(tags.replace("Root-Is-Purelib: true", "Root-Is-Purelib: false"))
+        run_module(program, "wheel", "pack", "--dest-dir", folder, info.parent)
+    [wheel] = folder.resolve().glob("raftoral-*.whl")
+    return wheel
+
+
+def metadata_with_program(metadata: str) -> str:
+    """The program also serves Pythons that are too old for the SDK, and they get none of its dependencies."""
+    [oldest] = re.findall(r"^Requires-Python: >=(.*)$", metadata, re.MULTILINE)
+    metadata = re.sub(r"^Requires-Dist: [^;\n]*$", rf'\g<0>; python_version >= "{oldest}"', metadata, flags=re.MULTILINE)
+    metadata = metadata.replace(f"Requires-Python: >={oldest}", "Requires-Python: >=3.9")
+    return f"{metadata}Description-Content-Type: text/markdown\n\n{DESCRIPTION}{USAGE}"

@@ -20,7 +20,7 @@ def main() -> None:
     arguments.folder.mkdir(parents=True, exist_ok=True)
     for earlier in [path for pattern in PATTERNS for path in arguments.folder.glob(pattern)]:
         earlier.unlink()
-    for build in (build_debian, build_wheel, build_sdk_wheel, build_tarball):
+    for build in (build_debian, build_sdk_wheel, build_wheel, build_tarball):
         package = build(program, arguments.folder)
         print(f"packages: {package}, {package.stat().st_size >> 10} KiB")
     if program.further_libraries:

@@ -82,6 +82,13 @@ def test_the_manual_page_and_the_completions_know_the_commands(packages):
         assert "tls-server-name" in (share / file).read_text()
 
 
+def test_each_package_has_the_version_of_the_program(packages, program):
+    version = output(program, "--version").strip()
+    wheels = [*packages.glob("*.whl"), *packages.glob("sdk/*.whl")]
+    assert [wheel.name.split("-")[1] for wheel in wheels] == [version.replace("-dev", ".dev0")] * 2
+    assert (packages / f"raftoral-{version}.tgz").exists()
+
+
 def test_the_wheel_runs_the_example_and_a_test_environment(packages, tmp_path):
     [wheel] = packages.glob("*.whl")
     # This program needs libraries that manylinux does not promise.
@@ -122,6 +129,7 @@ def test_an_installed_sdk_runs_the_example_and_has_the_fixture(packages, process
     assert [one for one in sdk.glob("raftoral/**/*.py") if not (site / one.relative_to(sdk)).exists()] == []
     assert sorted(installed.metadata.get_all("Provides-Extra")) == ["django", "openai-agents", "pydantic-ai", "store"]
     assert 'django>=5.2; extra == "django"' in installed.requires
+    assert any(one.startswith("pydantic>=2.11") and "extra" not in one for one in installed.requires)
     address, path = processes.node("--bootstrap").wait_until_running().address, f"{processes.program.parent}:{os.environ['PATH']}"
     options = {"cwd": tmp_path, "env": os.environ | {"PYTHONPATH": str(site), "RAFTORAL_ADDRESS": address, "PATH": path}}
     assert output(sys.executable, "order.py", **options) == "charged for a book\nshipped a book\n"

@@ -162,8 +162,10 @@ def test_a_node_that_shuts_down_answers_what_has_begun(processes):
 
 
 def test_without_a_majority_calls_fail_and_the_page_stays(processes):
-    survivor, *others = processes.cluster(3)
+    survivor, *others = processes.cluster(3, "--admin-address", "127.0.0.1:0")
     with Raw(survivor, head("GET", path := long_poll(survivor, "orphan"))) as waiting:
+        # Until a majority has confirmed its read, the call fails like any other.
+        wait_for("the call waits for the run", lambda: metric(survivor, "raftoral_waiting_results") == 1)
         for other in others:
             other.end()
         status, _, body = waiting.answer()

@@ -99,13 +99,23 @@ def queue_settings(p):
     p.attempt("UpdateTaskQueueConfig", update_queue_rate_limit=rate, **own | {"task_queue_type": "TASK_QUEUE_TYPE_WORKFLOW"})
 
 
+def route_twice(p, method, **fields):
+    """The second call changes nothing, so its response names the same version as the previous one."""
+    first = p.call(method, **fields)
+    # A slow server of Temporal repeats the change within itself, and then gives the second response to the first call.
+    if first.previous_deployment_version.build_id == fields["build_id"]:
+        first.ClearField("previous_version")
+        first.ClearField("previous_deployment_version")
+    assert p.call(method, **fields).previous_deployment_version.build_id == fields["build_id"]
+
+
 @scene
 def worker_deployments(p):
     versioned = VersionedPlayer(p.channel, p.name)
     versioned.join("1", kinds=["Workflow"])
-    p.call("SetWorkerDeploymentCurrentVersion", **versioned.version("1"))
+    route_twice(p, "SetWorkerDeploymentCurrentVersion", **versioned.version("1"))
     p.call("CreateWorkerDeploymentVersion", deployment_version=versioned.version("2"))
-    p.call("SetWorkerDeploymentRampingVersion", **versioned.version("2"), ignore_missing_task_queues=True)
+    route_twice(p, "SetWorkerDeploymentRampingVersion", **versioned.version("2"), ignore_missing_task_queues=True)
     p.call("SetWorkerDeploymentManager", deployment_name=p.name, manager_identity="player")
     entries = {"upsert_entries": {"commit": payload("abc")}}
     p.call("UpdateWorkerDeploymentVersionMetadata", deployment_version=versioned.version("1"), **entries)

@@ -69,9 +69,9 @@ EXCEPTIONS = {
 }  # fmt: skip
 # A further attempt of a workflow task times out without an event.
 LOST_TASK = re.compile(r"instead of \['workflow_task_timed_out'|PollWorkflowTaskQueueResponse\.attempt is")
-# On a busy machine Temporal's server at times names the new version as the previous one, or never finishes a change of routing.
+# On a busy machine Temporal's server at times never finishes a change of routing.
 # Then a new server plays the scene again, alone. Our own play is never repeated.
-REFERENCE_RACE = re.compile(r"SetWorkerDeployment\w+VersionResponse\.previous_\w*version|does not answer as expected")
+REFERENCE_RACE = re.compile("does not answer as expected")
 REPLAY_COUNT = 2
 
 

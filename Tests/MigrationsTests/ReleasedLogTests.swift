@@ -92,12 +92,14 @@ final class ReleasedLogTests: XCTestCase {
     private func fields(of result: ExecutionResult) -> [String: String] {
         switch result {
         case .started(_, let runID, let isNew, let task): ["run_id": runID, "started": "\(isNew)", "task": text(task)]
-        case .task(let token): ["task": text(token)]
+        case .task(let token): ["task": text(token), "step": text(token)]
         case .completed(let next, let activities, let resetEventID):
             [
                 "task": text(next), "activities": activities.map(text).joined(separator: " "),
                 "reset_history_event_id": "\(resetEventID)",
             ]
+        case .done: ["step": "stored"]
+        case .decided(_, let activities): ["step": (["decided"] + activities.map(text)).joined(separator: " ")]
         case .heartbeat(let isCancelRequested, let isPaused, let isReset):
             [
                 "cancel_requested": "\(isCancelRequested)", "activity_paused": "\(isPaused)",

@@ -20,7 +20,8 @@ FIRST_OF_LEVEL_8, CHANGE_REGISTRY, RECEIVE_MESSAGE = 150, 220, 310
 # The contents of an `OutgoingMessage`.
 MESSAGES = {
     4: "start_child", 5: "signal", 6: "cancel", 7: "child_end", 8: "parent_closed", 10: "loan", 11: "adoption",
-    340: "schedule_order", 341: "schedule_report", 400: "child_confirmed",
+    340: "schedule_order", 341: "schedule_report", 400: "child_confirmed", 600: "expiry_question", 601: "call_notice",
+    602: "saga_notice",
 }
 
 

@@ -2,7 +2,6 @@
 
 import asyncio
 import base64
-import os
 import re
 import shutil
 import signal
@@ -18,23 +17,35 @@ from compatibility import (
     recorded_features,
     recorded_guarantees,
     recorded_jobs,
+    recorded_objects,
+    recorded_outages,
     recorded_recoveries,
+    recorded_steps,
     recorded_swift,
+    recorded_swift_calls,
     recorded_temporal,
     replayed_rows,
     stored_features,
+    stored_objects,
     stored_runs,
 )
 from compatibility.recorder import Recorder, bootstrap_entries
 from compatibility.releases import RELEASES, SWIFT, TEMPORAL, VARIABLES, read_json, unpack, write_json
+from support import run_options
 from support.nodes import wait_for, wait_for_voters
 
 FIRST_RELEASE = RELEASES / "8b00aee"
 
 
+def released_commit():
+    commit = run_options.value("release")
+    assert commit, "name the commit of the release: --with=release=COMMIT"
+    return commit
+
+
 def new_folder(name):
     """A record is made once: this fails if it exists."""
-    folder = RELEASES / os.environ["RAFTORAL_RELEASE"] / name
+    folder = RELEASES / released_commit() / name
     folder.mkdir(parents=True)
     return folder
 
@@ -136,7 +147,11 @@ def test_record_the_log_of_a_new_cluster(processes):
 
 def test_record_the_log_of_the_features(processes):
     def workload(recorder):
-        play(recorder, recorded_jobs.SCENARIOS + recorded_corrections.SCENARIOS + recorded_guarantees.SCENARIOS + recorded_features.SCENARIOS)
+        for workloads in (
+            recorded_jobs, recorded_corrections, recorded_guarantees, recorded_steps, recorded_swift_calls, recorded_objects,
+            recorded_features,
+        ):
+            play(recorder, workloads.SCENARIOS)
 
     record(processes, new_folder("features-log"), bootstrap(processes), workload, view_ended_runs)
 
@@ -159,7 +174,7 @@ def covered_variants():
     return set()
 
 
-@pytest.mark.parametrize("scenario", recorded_clusters.SCENARIOS + recorded_recoveries.SCENARIOS)
+@pytest.mark.parametrize("scenario", recorded_clusters.SCENARIOS + recorded_recoveries.SCENARIOS + recorded_outages.SCENARIOS)
 def test_record_an_archived_log(processes, scenario, covered_variants):
     states = scenario(processes).finish(covered_variants)
     folder = new_folder(f"archived-logs/{scenario.__name__.replace('_', '-')}")
@@ -168,7 +183,7 @@ def test_record_an_archived_log(processes, scenario, covered_variants):
 
 
 def test_record_the_list_of_commands():
-    commit = os.environ["RAFTORAL_RELEASE"]
+    commit = released_commit()
 
     def cases(file, message):
         text = subprocess.check_output(["git", "show", f"{commit}:proto/{file}"], cwd=RELEASES, text=True)
@@ -180,7 +195,7 @@ def test_record_the_list_of_commands():
 
 
 def test_record_stored_features(processes):
-    folder = RELEASES / os.environ["RAFTORAL_RELEASE"]
+    folder = RELEASES / released_commit()
     assert not (folder / "features-expected.json.gz").exists(), "a record is made once"
     node = processes.node("--bootstrap", "--data-dir", "data").wait_until_running()
     write_json(folder / "features-expected.json.gz", asyncio.run(stored_features.start_all(processes, node)))
@@ -191,7 +206,7 @@ def test_record_stored_features(processes):
 
 
 def test_record_stored_runs(processes):
-    folder = RELEASES / os.environ["RAFTORAL_RELEASE"]
+    folder = RELEASES / released_commit()
     assert not (folder / "expected.json.gz").exists(), "a record is made once"
     folder.mkdir(exist_ok=True)
     node = processes.node("--bootstrap", "--data-dir", "data").wait_until_running()
@@ -203,3 +218,20 @@ def test_record_stored_runs(processes):
     node.send(signal.SIGTERM)
     assert node.wait() == 0
     pack(processes, folder / "stopped.tar.gz")
+
+
+def test_record_stored_objects(processes):
+    folder = RELEASES / released_commit()
+    assert not (folder / "objects-expected.json.gz").exists(), "a record is made once"
+    folder.mkdir(exist_ok=True)
+    node = processes.node("--bootstrap", "--data-dir", "data").wait_until_running()
+    write_json(folder / "objects-expected.json.gz", stored_objects.start_all(processes, node))
+    node.end()
+    pack(processes, folder / "objects-killed.tar.gz")
+    node = processes.node("--data-dir", "data", port=node.port).wait_until_running()
+    stored_runs.command(processes, node, "backup", "--out", folder / "objects-backup.sqlite")
+    (processes.directory / "export").mkdir()
+    for name in stored_objects.EXPORTS:
+        for flags in (["--move", "--out", name], ["--undo", "--yes"]):
+            stored_runs.command(processes, node, "export", "--namespace", stored_objects.BANK, *flags)
+    pack(processes, folder / "objects-export.tar.gz", "export")

@@ -92,7 +92,7 @@ def lost_partners(processes):
 
 @scenario
 def lost_results(processes):
-    """The archive begins with a restored backup."""
+    """The archive begins with a restored backup. A limit for its lag keeps the marks of the attempts out of the first image."""
     [old] = processes.cluster(1)
     recorder, tasks = Recorder(old), {}
     for name in ("retried", "last attempt", "dismissed", "heard"):
@@ -103,7 +103,7 @@ def lost_results(processes):
         assert code == 0, out + err
         if words[0] == "backup":
             old.end()
-    restored = processes.node("--data-dir", "restored", *ARCHIVE, port=old.port).wait_until_running()
+    restored = processes.node("--data-dir", "restored", *ARCHIVE, "--archive-lag-max", "10s", port=old.port).wait_until_running()
     cluster = ArchivedCluster(processes, nodes=[restored])
     cluster.command("activity", "lost")
     cluster.note("attempts are in doubt")

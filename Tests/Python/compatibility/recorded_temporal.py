@@ -4,6 +4,7 @@ A scenario leaves nothing that is due within a century: no workflow task that is
 cron schedule. It calls what a later version may refuse, too: the record has whatever the release has answered.
 """
 
+import time
 from functools import partial
 
 from compatibility.recorded_run import (
@@ -567,11 +568,18 @@ def activity_controls(recorder):
     for method in ("UnpauseActivityExecution", "ResetActivityExecution", "UnpauseActivity", "ResetActivity"):
         run = Run(recorder, f"jitter in {method}").begin(activity("1", retry_policy=NEVER_AGAIN))
         run.fail_activity(run.poll_activity())
-        run.control("PauseActivityExecution", "1", reason="wait")
-        if method.endswith("Execution"):
-            run.control(method, "1", jitter=CENTURY)
-        else:
-            run.call(method, execution=run.execution, id="1", jitter=CENTURY)
+
+        def is_due_in_decades(run=run, method=method):
+            run.control("PauseActivityExecution", "1", reason="wait")
+            if method.endswith("Execution"):
+                run.control(method, "1", jitter=CENTURY)
+            else:
+                run.call(method, execution=run.execution, id="1", jitter=CENTURY)
+            [pending] = run.describe().pending_activities
+            return pending.next_attempt_schedule_time.seconds > time.time() + CENTURY["seconds"] / 2
+
+        # The test of the record would fail from the day on which the attempt is due.
+        wait_for("the jitter is long", is_due_in_decades)
     run = Run(recorder, "controlled").begin(activity("1", retry_policy=NEVER_AGAIN))
     task = run.poll_activity()
     for method in ("PauseActivityExecution", "ResetActivityExecution"):

@@ -6,6 +6,8 @@ import struct
 
 import grpc
 import raftoral_pb2 as pb
+import steps_pb2
+from temporalio.api.workflowservice.v1 import RespondWorkflowTaskCompletedResponse
 
 from compatibility.releases import Caller
 from support.wire_fields import decode
@@ -33,6 +35,8 @@ COMMANDS = {
     "RespondNexusTaskCompleted": {82}, "PauseWorkflowExecution": {95}, "UnpauseWorkflowExecution": {96},
     "StartNexusOperationExecution": {110}, "RequestCancelNexusOperationExecution": {111},
     "TerminateNexusOperationExecution": {112}, "DeleteNexusOperationExecution": {113},
+    "CreateLimit": {40}, "CreateRate": {40}, "StartBatchAnswer": {43}, "StartBatchDismissal": {43}, "StartBatchReset": {43},
+    "AnswerStep": {500}, "DismissFailure": {520}, "FinishStep": {580}, "DeleteObject": {601},
 }
 RESULT_FIELDS = (
     "run_id", "started", "revision", "swapped", "existed", "success", "reset_history_event_id", "cancel_requested",
@@ -51,10 +55,20 @@ def token_text(task):
     return "/".join(str(fields[number][0]) for number in (1, 2, 3)) if fields else ""
 
 
+def step_text(answer):
+    # The answer has its tasks as bytes, under the numbers of this message.
+    tasks = RespondWorkflowTaskCompletedResponse.FromString(answer.SerializeToString())
+    if answer.is_decided:
+        return " ".join(["decided", *map(token_text, tasks.activity_tasks)])
+    return token_text(tasks.workflow_task) or "stored"
+
+
 def result_fields(answer):
-    """What the answer says about the result of its entry. Tests/LegacyTests/ReleasedLogTests.swift has the same words."""
+    """What the answer says about the result of its entry. Tests/MigrationsTests/ReleasedLogTests.swift has the same words."""
     if isinstance(answer, grpc.RpcError):
         return {"status": str(answer.code().value[0])}
+    if isinstance(answer, steps_pb2.FinishStepResponse):
+        return {"status": "0", "step": step_text(answer)}
     has = answer.DESCRIPTOR.fields_by_name
     fields = {name: str(getattr(answer, name)).lower() for name in RESULT_FIELDS if name in has}
     if "success" not in has:
@@ -138,6 +152,9 @@ class Recorder:
         self._calls.append((f"{method} in {self.scenario}", indexes, COMMANDS[method] if proposes is None else proposes, result))
         print(self._calls[-1][0], f"{result!s:.150}", f"{answer.details():.100}" if isinstance(answer, grpc.RpcError) else "")
         return answer
+
+    def indexes_of_last_call(self):
+        return self._calls[-1][1]
 
     def ask(self, service, method, **fields):
         """A call that proposes nothing."""

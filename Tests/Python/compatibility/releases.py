@@ -8,8 +8,11 @@ import pathlib
 import re
 import tarfile
 
+import diagnosis_pb2
 import grpc
+import objects_pb2
 import raftoral_pb2 as pb
+import steps_pb2
 from google.protobuf.message import Message
 from temporalio.api.operatorservice import v1 as operators
 from temporalio.api.workflowservice import v1 as workflows
@@ -20,6 +23,7 @@ RELEASES = pathlib.Path(__file__).resolve().parents[2] / "Releases"
 TEMPORAL = "temporal.api.workflowservice.v1.WorkflowService"
 OPERATOR = "temporal.api.operatorservice.v1.OperatorService"
 SWIFT, VARIABLES, RAFT = "raftoral.WorkflowService", "raftoral.VariableService", "raftoral.RaftService"
+STEPS, OBJECTS, REPAIRS = "raftoral.StepService", "raftoral.ObjectService", "raftoral.RepairService"
 # The first protocol level with Temporal workflows.
 TEMPORAL_LEVEL = 4
 # The first one that is part of the replicated state.
@@ -60,7 +64,7 @@ def message_types(method):
     service, name = method.rsplit(".", 1)
     if name == "SendMessage":
         return pb.RaftMessage, pb.MessageResponse
-    module = {TEMPORAL: workflows, OPERATOR: operators}.get(service, pb)
+    module = {TEMPORAL: workflows, OPERATOR: operators, STEPS: steps_pb2, OBJECTS: objects_pb2, REPAIRS: diagnosis_pb2}.get(service, pb)
     return getattr(module, f"{name}Request"), getattr(module, f"{name}Response")
 
 

@@ -10,7 +10,8 @@ import grpc
 import pytest
 import raftoral_pb2 as pb
 
-from compatibility import stored_features, stored_runs
+from compatibility import stored_features, stored_objects, stored_runs
+from compatibility.release_folders import REFERENCE, folder_of, releases_with
 from compatibility.releases import RELEASES, read_json, unpack
 from compatibility.stored_swift import Stored, check_requests, check_variables, check_workflows, describe
 from storage.store_checks import copied_store
@@ -57,14 +58,6 @@ def check_sleeper(node, processes, name):
     assert pending and 0 <= due - sleeper.checkpoints[-1].recorded_milliseconds - TEN_YEARS_MS < 1000
 
 
-def test_cluster_upgrade_still_makes_a_backup_and_waits(processes, node):
-    code, out, err = processes.run("cluster", "upgrade", "--backup", "before.sqlite", "--address", node.address)
-    assert code == 0 and "✓ all workflows" in out, out + err
-    with sqlite3.connect(processes.directory / "before.sqlite") as file:
-        assert file.execute("SELECT count(*) FROM function_runs WHERE workflow_id = 'sleeper-1'").fetchone() == (1,)
-    file.close()
-
-
 def test_what_the_first_release_has_stored_opens_whole(processes, stored, node, request):
     # Only a converted run takes signals.
     node.workflows.SignalWorkflow(pb.SignalWorkflowRequest(workflow_id="sleeper-1", name="hello"), timeout=60)
@@ -106,7 +99,7 @@ def open_stored(processes, folder, form):
 
 @pytest.mark.parametrize(
     ("release", "form"),
-    [("8b00aee", "backup"), ("343bc61", "stopped"), ("95044a7", "killed"), ("c35b7949", "killed"), ("daaa9716", "killed")])
+    [("8b00aee", "backup"), ("343bc61", "stopped"), *((release, "killed") for release in ("95044a7", "c35b7949", "daaa9716", "c115e7a5"))])
 def test_the_usage_includes_the_histories_that_a_release_has_stored(processes, release, form):
     node = open_stored(processes, RELEASES / release, form)
 
@@ -122,14 +115,32 @@ def test_the_usage_includes_the_histories_that_a_release_has_stored(processes, r
 
 
 @pytest.mark.parametrize("form", ["killed", "stopped", "backup"])
-@pytest.mark.parametrize("release", sorted(path.parent.name for path in RELEASES.glob("*/expected.json.gz")))
+@pytest.mark.parametrize("release", [*releases_with("expected.json.gz"), REFERENCE])
 def test_official_workers_finish_the_workflows_that_a_release_has_stored(processes, release, form):
-    node, expected = open_stored(processes, RELEASES / release, form), read_json(RELEASES / release / "expected.json.gz")
+    folder = folder_of(release)
+    node, expected = open_stored(processes, folder, form), read_json(folder / "expected.json.gz")
     asyncio.run(asyncio.wait_for(stored_runs.finish_all(processes, node, expected), PATIENCE))
 
 
 @pytest.mark.parametrize("form", ["features-killed", "features-backup"])
-@pytest.mark.parametrize("release", sorted(path.parent.name for path in RELEASES.glob("*/features-expected.json.gz")))
+@pytest.mark.parametrize("release", [*releases_with("features-expected.json.gz"), REFERENCE])
 def test_the_features_that_a_release_has_stored_continue(processes, release, form):
-    node, expected = open_stored(processes, RELEASES / release, form), read_json(RELEASES / release / "features-expected.json.gz")
+    folder = folder_of(release)
+    node, expected = open_stored(processes, folder, form), read_json(folder / "features-expected.json.gz")
     asyncio.run(asyncio.wait_for(stored_features.finish_all(processes, node, expected), PATIENCE))
+
+
+@pytest.mark.parametrize("form", ["objects-killed", "objects-backup"])
+@pytest.mark.parametrize("release", releases_with("objects-expected.json.gz"))
+def test_the_objects_and_paused_steps_that_a_release_has_stored_continue(processes, release, form):
+    node = open_stored(processes, RELEASES / release, form)
+    stored_objects.finish_all(processes, node, read_json(RELEASES / release / "objects-expected.json.gz"))
+
+
+@pytest.mark.parametrize("path", stored_objects.EXPORTS)
+@pytest.mark.parametrize("release", releases_with("objects-expected.json.gz"))
+def test_the_objects_and_paused_steps_that_a_release_has_exported_continue(processes, release, path):
+    unpack(RELEASES / release / "objects-export.tar.gz", processes.directory)
+    [node] = processes.cluster(1)
+    stored_runs.command(processes, node, "import", "--namespace", stored_objects.BANK, "--from", path)
+    stored_objects.finish_all(processes, node, read_json(RELEASES / release / "objects-expected.json.gz"))

@@ -10,7 +10,8 @@ import tempfile
 import pytest
 
 from compatibility import stored_features, stored_groups, stored_runs
-from compatibility.releases import RELEASES, read_json, unpack
+from compatibility.release_folders import REFERENCE, folder_of, releases_with
+from compatibility.releases import read_json, unpack
 from support.nodes import PATIENCE, free_port, wait_for
 
 KEY = "test-archive.key"
@@ -62,9 +63,9 @@ def finish(work):
     asyncio.run(asyncio.wait_for(work, PATIENCE))
 
 
-@pytest.fixture(params=sorted(path.parent.name for path in RELEASES.glob("*/groups-expected.json.gz")))
+@pytest.fixture(params=[*releases_with("groups-expected.json.gz"), REFERENCE])
 def site(request, processes):
-    return Site(processes, RELEASES / request.param)
+    return Site(processes, folder_of(request.param))
 
 
 @pytest.fixture

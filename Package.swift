@@ -213,6 +213,8 @@ let package = Package(
 
         // Nodes for Tests/Python/faults/test_order_kills.py.
         program("order-service", "Tests/OrderService", "Testing"),
+        // The node that finishes the Swift runs of a release.
+        program("unfinished-runs", "Tests/Releases/c115e7a5/unfinished/Swift", "Raftoral"),
         // The core against recorded traces.
         .target(
             name: "RaftoralRaftTrace", dependencies: dependencies("Base Raft"), path: "Tests/RaftTrace",

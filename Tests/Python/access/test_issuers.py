@@ -82,7 +82,7 @@ def issuers(count):
         (issuers(1) + " --oidc-parameter nonce=1", "cannot set nonce"),
         (issuers(1) + " --oidc-proxy ada:secret@127.0.0.1", "http://HOST:PORT"),
     ],
-    ids=range(7),
+    ids=range(8),
 )
 def test_config_check_finds_mistakes_of_issuers(processes, secured, flags, reason):
     status, out, _ = processes.run("config", "check", "--address", "127.0.0.1:1", *secured, *flags.split())

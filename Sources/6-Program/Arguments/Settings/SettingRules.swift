@@ -33,8 +33,8 @@ struct SettingRules {
     func takes(_ name: String, isRequired: Bool) -> Bool {
         // `standby promote` calls nodes as a client, but runs with the settings of a node.
         guard scope == .client, command.first != "standby" else { return true }
-        // Nothing can be moved back, so no setting decides which namespace goes where.
-        if command.first == "group", ["namespace", "nodes"].contains(name) { return false }
+        // Nothing can be moved back, so a shell's namespace does not decide what a split moves.
+        if command.first == "group", name == "namespace" { return false }
         let isOfSource = command == ["import"] && name.hasPrefix("from")
         return isRequired || isOfSource || Self.connectionFlags.contains(name) || name.hasPrefix("tls")
     }

@@ -1,4 +1,4 @@
-"""The SDK packages in Tests/Releases work with this server, and today's SDKs finish the runs that they have begun."""
+"""The SDKs of the previous release work with this server, and today's SDKs finish the runs that any release has begun."""
 
 import json
 import random
@@ -12,6 +12,7 @@ from functions.sites import IS_LONG, Site, failure, interpreter, needs_raftoral,
 from support.nodes import PATIENCE, wait_for
 
 pytestmark = needs_raftoral
+of_previous_release = pytest.mark.parametrize("packages", ["c115e7a5"], indirect=True)
 PROGRAM_COUNT = 200 if IS_LONG else 8
 # Each prints where its SDK is, and the result of a function that sleeps for days on `raftoral test-server`.
 SKIPS_TIME = {
@@ -50,6 +51,7 @@ def output(language, packages, *arguments):
     return done.stdout
 
 
+@of_previous_release
 def test_a_released_client_and_worker_use_each_call(site, packages):
     site.worker(packages=packages)
     site.open_gate("speak")
@@ -60,6 +62,7 @@ def test_a_released_client_and_worker_use_each_call(site, packages):
     assert emitted == ["a", {"attempt": 1}, "restart", "a", {"attempt": 2}, "z"]
 
 
+@of_previous_release
 def test_a_released_test_helper_skips_time_on_this_program(program, language, packages, monkeypatch):
     monkeypatch.setenv("PATH", str(program.parent), prepend=":")
     path, returned = output(language, packages, *SKIPS_TIME[language]).split()

@@ -1,5 +1,6 @@
 """Fixtures: code generated from proto/*.proto, the built program, and clusters of real processes."""
 
+import gc
 import os
 import pathlib
 import shutil
@@ -32,7 +33,7 @@ def pytest_addoption(parser):
 
 def pytest_configure(config):
     run_options.read(config)
-    config.addinivalue_line("markers", "long: takes half a minute or more, so its file starts early")
+    config.addinivalue_line("markers", "long: the test, or its whole file, takes half a minute or more, so the file starts early")
     config.addinivalue_line("markers", "variant: a further case of a kind of check; runs only with RAFTORAL_VARIANTS=all")
     os.environ.setdefault("RAFTORAL", str(REPOSITORY / ".build/debug/raftoral"))
     # The developer's own would send the program and the SDKs to another server.
@@ -53,6 +54,17 @@ def pytest_configure(config):
     sys.path[:0] = [str(out), str(REPOSITORY / "SDKs/Python")]
     # Workers that tests start as programs import helpers too.
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(REPOSITORY / "Tests/Python"), os.environ.get("PYTHONPATH")]))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """What the tests import lives as long as the process, so the garbage collector need not search it, now or later."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 def pytest_collection_modifyitems(config, items):

@@ -3,6 +3,7 @@
 import json
 import subprocess
 import tomllib
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from google.protobuf.descriptor_pb2 import FileDescriptorSet
@@ -14,6 +15,7 @@ from support.http_client import send
 from support.nodes import wait_for
 from support.public_api import REPOSITORY, new
 
+pytestmark = pytest.mark.long
 # Free text, filters and tokens. A line says only that they are set. A new text must be shown, or be listed here.
 HIDDEN = {
     "reason", "query", "visibility_query", "description", "value", "comment", "control", "notes", "pause", "unpause", "summary", "title",
@@ -77,21 +79,33 @@ def test_requests_that_differ_leave_lines_that_differ(node, tmp_path):
     table = tomllib.loads((REPOSITORY / "proto/methods.toml").read_text())
     root, trail, same, count = caller(node, "root"), Trail(tmp_path / "audit", node), [], 0
     is_unread = unread_fields(tmp_path)
-    for method in sorted(all_methods(), key=lambda method: method.name == "StopCluster"):
-        if table.get(method.path.split("/")[1], {}).get(method.name, {}).get("audit") not in ("admin", "change"):
-            continue
 
-        def call(path=None, variant=0, method=method):
-            request = new(method.request_type)
-            fill(request, {"namespace": "absent", "run_id": "", "reason": ""})
-            differs = path and assign(request, path, variant)
-            root.by_grpc(method, request)
-            return differs
+    def call(method, path=None, variant=0):
+        request = new(method.request_type)
+        fill(request, {"namespace": "absent", "run_id": "", "reason": ""})
+        differs = path and assign(request, path, variant)
+        root.by_grpc(method, request)
+        return differs
 
+    def vary(method):
         paths = [path for path in leaves(method.request_type) if not any(map(is_unread, path))]
-        call()
-        shown = [call(path, 0) & call(path, 1) for path in paths]
-        plain, *lines = [(line["target"], line.get("details")) for line in trail.take()]
+        call(method)
+        return method, paths, [call(method, path, 0) & call(method, path, 1) for path in paths]
+
+    methods = [one for one in all_methods() if table.get(one.path.split("/")[1], {}).get(one.name, {}).get("audit") in ("admin", "change")]
+    # Before it refuses a change of groups, a node waits for seconds that the obstacle goes away.
+    waiting = [method for method in methods if method.path.startswith("/raftoral.GroupService/")]
+    [stop] = [method for method in methods if method.name == "StopCluster"]
+    with ThreadPoolExecutor(len(waiting)) as pool:
+        meanwhile = pool.map(vary, waiting)
+        varied = [vary(method) for method in methods if method not in (*waiting, stop)] + list(meanwhile)
+    varied.append(vary(stop))
+
+    written = {method.path: [] for method in methods}
+    for line in trail.take():
+        written[line["method"]].append((line["target"], line.get("details")))
+    for method, paths, shown in varied:
+        plain, *lines = written[method.path]
         for path, differs, first, second in zip(paths, shown, lines[::2], lines[1::2], strict=True):
             if path[-1].name not in IGNORED and second == (first if differs else plain):
                 same.append(f"{method.name}: {'.'.join(field.name for field in path)}")

@@ -15,6 +15,7 @@ from backups.manual_site import Site, blocks
 from support.commands import refusal, succeed
 from support.nodes import PATIENCE, free_port, wait_for
 
+pytestmark = pytest.mark.long
 ORDERS = [f"order-{number}" for number in range(8)]
 ONCE = dict.fromkeys(ORDERS, 1)
 

@@ -10,6 +10,8 @@ from backups.memory_bucket import R2, CloudStorage, MemoryBucket
 from backups.object_stores import with_variables
 from support.nodes import PATIENCE
 
+pytestmark = pytest.mark.long
+
 
 def with_hosts(hosts):
     """The command sees only these names."""

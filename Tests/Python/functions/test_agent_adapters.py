@@ -11,7 +11,7 @@ from functions.pauses import await_pause
 from functions.sites import IS_LONG, Site, failure, needs_raftoral, result
 from support.nodes import Processes, wait_for
 
-pytestmark = needs_raftoral
+pytestmark = [needs_raftoral, pytest.mark.long]
 # The framework, the size of the cache, and whether the app is strict.
 WORKERS = [(name, *rest) for name in ("pydantic", "openai") for rest in [(0, True), (1000, False)][: 1 + IS_LONG]]
 long = pytest.mark.skipif(not IS_LONG, reason="only with --full")

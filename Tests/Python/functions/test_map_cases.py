@@ -12,7 +12,7 @@ from functions.sites import VARIANTS, Site, failure, needs_raftoral, result
 from support.nodes import wait_for
 from support.reference_data import REPOSITORY
 
-pytestmark = needs_raftoral
+pytestmark = [needs_raftoral, pytest.mark.long]
 # The items of a batch, in a namespace whose histories have 20 times as many events.
 SIZE = 15
 RECORDS = REPOSITORY / "Tests/Releases/functions"

@@ -14,7 +14,7 @@ from support.grpc_proxy import Proxy
 from support.nodes import PATIENCE, wait_for
 
 # ruff: noqa: F811
-pytestmark = needs_raftoral
+pytestmark = [needs_raftoral, pytest.mark.long]
 
 
 def hang(call):

@@ -14,7 +14,7 @@ from functions.slow_uplink import SlowUplink
 from support.grpc_proxy import Proxy
 from support.nodes import PATIENCE, wait_for
 
-pytestmark = needs_raftoral
+pytestmark = [needs_raftoral, pytest.mark.long]
 only_python = pytest.mark.parametrize("language", ["python"])
 UNSTORABLE_IN_A_TEST = {
     "python": ["-c", """

@@ -21,6 +21,7 @@ from support import run_options
 from support.commands import succeed
 from support.nodes import PATIENCE, failure, leader_and_followers, wait_for
 
+pytestmark = pytest.mark.long
 STARTS = run_options.size(1, full=100)
 LOSSES = run_options.size(2, full=10)
 

@@ -25,6 +25,8 @@ from support.reference_data import REPOSITORY
 from support.temporal_player import command, payloads
 from temporal_api.temporal_scenes import answer_update, update_messages, update_request
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture(scope="module")
 def clusters(program, tmp_path_factory):

@@ -14,6 +14,8 @@ from support.grpc_proxy import Proxy
 from support.nodes import wait_for
 from support.temporal_player import payload
 
+pytestmark = pytest.mark.long
+
 
 def waiting_import(move, count):
     """Returns a command that waits for an attempt, and what ends that attempt. The source has `count` other runs."""

@@ -6,6 +6,7 @@ import json
 import time
 
 import grpc
+import pytest
 
 from access.certificates import make_certificates
 from migration.held_import import GO, stop_before_the_release
@@ -14,6 +15,7 @@ from support.grpc_proxy import Proxy
 from support.nodes import wait_for
 from support.temporal_player import Refusal, command, payload, payloads
 
+pytestmark = pytest.mark.long
 KEYWORD, INT = 2, 3
 RUNNING, TERMINATED = 1, 5
 ACTIVITIES = "TASK_QUEUE_TYPE_ACTIVITY"

@@ -283,6 +283,7 @@ def test_all_endpoints_together_have_a_limit(processes):
 # For operators
 
 
+@pytest.mark.long
 def test_an_unanswered_attempt_is_repeated_and_its_run_is_stuck_without_a_handler(p):
     p.run(p.operation())
     lost = p.nexus_task()

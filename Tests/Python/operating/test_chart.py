@@ -18,6 +18,7 @@ from operating.chart import API_RECORD, CHART, POD_DOMAIN, commands, helm, wait_
 from operating.pods import Kubelet
 from support.nodes import wait_for
 
+pytestmark = pytest.mark.long
 SHARED = {
     "extraVolumes": [{"name": "shared", "persistentVolumeClaim": {"claimName": "shared"}}],
     "extraVolumeMounts": [{"name": "shared", "mountPath": "/shared"}],

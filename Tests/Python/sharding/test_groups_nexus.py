@@ -17,6 +17,7 @@ from support.nodes import PATIENCE, Processes, wait_for
 from support.temporal_player import Player, Refusal
 from support.url_server import URLServer
 
+pytestmark = pytest.mark.long
 Code = grpc.StatusCode
 
 

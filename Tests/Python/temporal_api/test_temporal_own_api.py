@@ -47,7 +47,8 @@ def use(processes):
 
 def test_the_result_is_that_of_the_last_run(use):
     async def body(client, command):
-        await client.start_workflow(Countdown.run, 20, id="rocket", task_queue="q")
+        # Each run lasts at least a second.
+        await client.start_workflow(Countdown.run, 3, id="rocket", task_queue="q")
         code, printed = await command("result", "rocket")
         assert code == 0 and '"lift":"off"' in printed.replace(" ", ""), printed
         await client.start_workflow(Countdown.run, -1, id="dud", task_queue="q")

@@ -13,6 +13,7 @@ from support.nodes import Processes, Program, wait_for
 from support.temporal_player import Player, command, payload
 from web_ui.page_browser import Tab, launch_browser
 
+pytestmark = pytest.mark.long
 numbers = itertools.count()
 by_both = pytest.mark.parametrize("by", ["button", "command"])
 browser = pytest.fixture(scope="module")(launch_browser)

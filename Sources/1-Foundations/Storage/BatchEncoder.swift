@@ -190,7 +190,7 @@ extension ByteReader {
         return position
     }
 
-    mutating func snapshotMetadata() throws(MalformedBytes) -> SnapshotMetadata {
+    package mutating func snapshotMetadata() throws(MalformedBytes) -> SnapshotMetadata {
         let position = try position()
         var lists: [[NodeID]] = []
         for _ in 0..<4 {

@@ -82,7 +82,7 @@ extension DurableLog {
 }
 
 extension DiskFile {
-    func readAll(into bytes: inout [UInt8], at offset: UInt64, path: String) throws(DiskError) {
+    package func readAll(into bytes: inout [UInt8], at offset: UInt64, path: String) throws(DiskError) {
         do {
             let count = try bytes.withUnsafeMutableBytes { try read(into: $0, at: offset) }
             guard count == bytes.count else {

@@ -196,7 +196,7 @@ func isZero(_ bytes: UnsafeRawBufferPointer) -> Bool {
 
 extension UnsafeRawBufferPointer {
     /// Precondition: the value lies within the buffer.
-    func load<Value: FixedWidthInteger & BitwiseCopyable>(_ type: Value.Type, at offset: Int) -> Value {
+    package func load<Value: FixedWidthInteger & BitwiseCopyable>(_ type: Value.Type, at offset: Int) -> Value {
         Value(littleEndian: loadUnaligned(fromByteOffset: offset, as: type))
     }
 }

@@ -55,7 +55,7 @@ extension StorageError: CustomStringConvertible {
 
 /// Carries a disk's error over into this module's, with a full disk told from the rest where `body` changes nothing
 /// that was there before.
-func onDisk<Value>(
+package func onDisk<Value>(
     _ body: () throws(DiskError) -> Value
 ) throws(StorageError) -> Value {
     do { return try body() } catch { throw StorageError(error) }
@@ -66,7 +66,7 @@ extension StorageError {
 }
 
 /// Joins a directory and a name in it.
-func filePath(_ directory: String, _ name: String) -> String {
+package func filePath(_ directory: String, _ name: String) -> String {
     directory.hasSuffix("/") ? directory + name : directory + "/" + name
 }
 

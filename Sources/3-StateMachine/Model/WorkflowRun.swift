@@ -148,7 +148,7 @@ public final class WorkflowRun {
     public var recordCount: Int { records.count + droppedRecordCount }
     /// What it counts for in the limits.
     public package(set) var byteCount: Int
-    /// The run's id in Temporal's API. Empty for a run in the format of release 0.1.0.
+    /// The run's id in Temporal's API. Empty for a run that has no history of events yet.
     package var uuid = ""
     /// False for a run that began below protocol level 8.
     package var hasUniqueKeys = false

@@ -2,11 +2,10 @@ import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
 import RaftoralMessages
-import RaftoralRouter
 import RaftoralWorkflows
 
-/// Proposes the conversion of the runs of release 0.1.0, once no member runs that release. Every node does, because the leader may
-/// run release 0.2.0, which applies the command but waits for an operator to propose it.
+/// Proposes the conversion of the runs of release 0.1.0, once the cluster has reached the floor. The group raises its level only
+/// after that.
 final class Conversion: GroupService {
     /// Runs that one log entry converts.
     private static let runCountPerEntryMax = 500
@@ -24,7 +23,7 @@ final class Conversion: GroupService {
     private var leftCount: Int { former?.runCount ?? 0 }
 
     func tick() {
-        guard isNeeded, !isInFlight, group.protocolLevel >= Version.engineLevel, group.leader != .none,
+        guard isNeeded, !isInFlight, !group.awaitsUpgrade, group.leader != .none,
             group.appliedIndex > 0, group.node.phase == .running
         else { return }
         isInFlight = true
@@ -37,26 +36,10 @@ final class Conversion: GroupService {
             group.node.log(.notice, "converting the workflows of release 0.1.0", ["left": "\(leftCount)"])
             let count = machine.engine[LegacyState.self]?.runs.handOverCount(
                 countMax: Self.runCountPerEntryMax, byteCountMax: Self.byteCountPerEntryMax)
-            let keepsReasons = group.protocolLevel >= Version.rulesLevel
-            group.propose(.adoptFunctions(count: UInt32(count ?? 1), keepsTimeoutReasons: keepsReasons)) {
+            group.propose(.adoptFunctions(count: UInt32(count ?? 1), keepsTimeoutReasons: true)) {
                 [self] result in
                 isInFlight = false
                 if case .success = result { tick() }
-            }
-        }
-    }
-
-    /// `raftoral cluster upgrade` asks until nothing is left.
-    func upgrade(_ call: any ServiceCall, _ request: UpgradeRequest) {
-        guard group.protocolLevel >= Version.engineLevel else {
-            return call.fail(
-                .failedPrecondition, "not before all nodes of the cluster run version \(Version.text) or later")
-        }
-        group.readBarrier { [self] result in
-            if case .failure(let error) = result { return call.fail(error) }
-            // The pause keeps a client that asks in a loop from printing a line for each request.
-            _ = group.node.clock.schedule(after: isNeeded ? .milliseconds(500) : 0) { [self] in
-                call.respond(UpgradeResponse(left: UInt64(max(leftCount, isNeeded ? 1 : 0))))
             }
         }
     }

@@ -210,7 +210,7 @@ final class LegacyRuns {
         {
             changed[run.id.index] = nil
             handedOver.append(run.id.index)
-            engine.store(forgotten: Execution(converting: run))
+            engine.store(forgotten: run.converted())
         }
     }
 

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralModel
 import RaftoralRouter
@@ -28,9 +29,7 @@ package final class LegacyState: Feature, FormerRuns {
     }
 
     package static func start(in workflows: Workflows, _ router: Router) {
-        let conversion = Conversion(workflows)
-        workflows.add(conversion)
-        router.serve(conversion.upgrade)
+        workflows.add(Conversion(workflows))
     }
 
     private func detachIfConverted(from engine: ExecutionMachine) {
@@ -50,10 +49,15 @@ package final class LegacyState: Feature, FormerRuns {
 
     package func evictEndedRuns(in engine: ExecutionMachine) { runs.evictEndedRuns(in: engine) }
 
-    package func handOver(limit: Int, in engine: ExecutionMachine) -> [WorkflowRun] {
+    package func convert(
+        _ command: ExecutionCommand.AdoptFunctions, in engine: ExecutionMachine, runID: (RunID) -> String
+    ) -> [Execution] {
         takesStarts = false
         defer { detachIfConverted(from: engine) }
-        return runs.handOver(limit: limit)
+        return runs.handOver(limit: Int(command.count)).map { run in
+            if run.status == .timedOut, !command.keepsTimeoutReasons { run.failure = "" }
+            return run.converted(runID: runID(run.id))
+        }
     }
 
     package func apply(

@@ -40,6 +40,7 @@ extension LegacyState {
         throws(StorageError)
     {
         try StoreMigration(database: database, indexes: indexes).perform(report: report)
+        try UsageRecount.performIfStale(in: database, report: report)
     }
 
     /// The one row of this table says that Swift runs still begin in the former format.

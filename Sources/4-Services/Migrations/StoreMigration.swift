@@ -152,6 +152,6 @@ struct StoreMigration {
         let found = try LegacyState.read(where: "run = ?", [.integer(next)], database, .firstWorkflows)
         guard let run = try? found.first?.get() else { return (next, nil) }
         for sql in LegacyState.deletions { try database.execute(sql, .integer(next)) }
-        return (next, Execution(converting: run).takeUnstored())
+        return (next, run.converted().takeUnstored())
     }
 }

@@ -14,7 +14,7 @@ package protocol Feature: FeatureCalls, Component {
     static var tables: Tables { get }
     /// Keeps rows for each run in these tables.
     static var runIndex: (any RunIndex.Type)? { get }
-    /// Brings the rows of an earlier release into the present tables. Called whenever a store is opened.
+    /// Completes and converts the rows that an older program has written. Called whenever a store is opened.
     static func migrate(_ database: StateDatabase, indexes: [any RunIndex.Type], report: (String) -> Void)
         throws(StorageError)
     /// Runs on any thread, after the engine has been loaded. `stored` is nil for a group without state.

@@ -8,7 +8,7 @@ import RaftoralBase
 ///
 /// These values stay plain:
 ///
-/// - all values in a store of version 5, which release 0.3.0 must be able to read;
+/// - all values in a store of version 5;
 /// - a value that packing would not make smaller, or that has more than 16 MiB (`packedRowByteCountMax`);
 /// - a state of less than 256 bytes (`packedStateByteCountMin`), and that of a running run with callbacks;
 /// - what a run writes after its history has reached 256 MiB (`packedHistoryByteCountMax`).

@@ -29,7 +29,7 @@ package struct Tables: Sendable {
     }
 }
 
-/// The tables of a program's state stores. The stores of all groups have all of them, as earlier releases expect.
+/// The tables of a program's state stores. The stores of all groups have all of them.
 ///
 /// The only row of `head` has the group, the applied index and term, the configuration (metadata as in `LogFormat`),
 /// the digest over all applied entries, and the revision of the newest variable. Its column `machine` has the whole

@@ -159,7 +159,7 @@ extension StateStore {
         return StateRows(database: database, schema: schema)
     }
 
-    /// A file of an earlier release cannot return space to the file system. A compact copy that can takes its place, if the disk
+    /// A migrated file lacks `auto_vacuum`, so it cannot return space to the file system. A compact copy that can takes its place, if the disk
     /// has room for it; else at a later start.
     static func makeShrinkable(
         _ rows: StateRows, group: GroupID, _ disk: any Disk, _ limits: StateLimits
@@ -190,7 +190,7 @@ extension StateStore {
 
 extension Disk {
     /// None when the directory does not exist.
-    func names(in directory: String) throws(StorageError) -> [String] {
+    package func names(in directory: String) throws(StorageError) -> [String] {
         do throws(DiskError) { return try list(directory) } catch {
             if error.kind == .notFound { return [] }
             throw StorageError(error)

@@ -131,7 +131,7 @@ package final class RunCache {
     }
 
     private func name(_ run: Execution, _ name: RunName) {
-        // Runs of release 0.1.0 are converted after later ones have begun.
+        // `FormerRuns` are converted after later ones have begun.
         if let known = byName.updateValue(run, forKey: name), known.id.index > run.id.index { byName[name] = known }
         if !absent.isEmpty { absent.remove(name) }
     }

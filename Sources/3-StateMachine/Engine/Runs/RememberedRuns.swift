@@ -1,6 +1,6 @@
 import RaftoralBase
 
-/// Below protocol level 7: which ended runs entries can still find, and what the runs count for. As in release 0.2.0, this is
+/// Below protocol level 7: which ended runs entries can still find, and what the runs count for. This is
 /// replicated state, and these runs are all in memory.
 struct RememberedRuns {
     /// In order of their ends.
@@ -54,7 +54,7 @@ extension ExecutionMachine {
         for run in cache.unorderedRuns { run.isForgotten = false }
     }
 
-    /// Takes an ended run of release 0.1.0 that entries find no more, for the store.
+    /// Takes an ended run of `FormerRuns` that entries find no more, for the store.
     package func store(forgotten run: Execution) {
         let isHidden = lookUp(workflowID: run.request.workflowID) != nil
         (run.namespace, run.isForgotten, run.isCountedAsClosed) = (namespaces.standard, true, true)

@@ -20,7 +20,7 @@ struct NexusRow: RunIndex, Sendable {
 
     let lane: Lane
     let position: TaskPosition
-    /// The column `poll` has `NexusAttempt.path`. Rows of release 0.3.0 have none.
+    /// The column `poll` has `NexusAttempt.path`. It is null in rows that a program of protocol level 7 has written.
     let path: String
 
     /// The beginning of the path of a URL by which the leader tells the receivers behind one server apart.

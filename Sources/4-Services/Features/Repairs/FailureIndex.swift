@@ -9,8 +9,8 @@ import RaftoralWorkflows
 /// Gives each failed run the id of its group and its message, as rows among its search attributes. So filters and deletions need
 /// nothing new.
 ///
-/// Earlier releases store failed runs without some of these rows, also on an image that they get during a rolling upgrade. So each
-/// batch notes its index, and a store at another index is completed when it is opened.
+/// Programs below protocol level 10 store failed runs without some of these rows, and a node can go back to one until the level
+/// rises. So each batch notes its index, and a store at another index is completed when it is opened.
 enum FailureIndex {
     static let attribute = "RaftoralFailure"
     /// Only in filters. Its rows have the name `attribute`, so that every release removes them with the group's id.
@@ -20,7 +20,7 @@ enum FailureIndex {
         "CREATE TABLE IF NOT EXISTS failure_index (only INTEGER PRIMARY KEY CHECK (only = 1), applied_index INTEGER NOT NULL);"
     static let confirmation = "INSERT OR REPLACE INTO failure_index SELECT 1, applied_index FROM head"
 
-    /// Failed runs that one transaction adds to their groups, when a store of an earlier release is opened.
+    /// Failed runs that one transaction adds to their groups, when a store that lacks their rows is opened.
     private static let runCountPerTransaction = 10_000
 
     /// A run that has not failed costs no statement.

@@ -2,8 +2,8 @@ import RaftoralBase
 import RaftoralCluster
 import RaftoralStorage
 
-/// The `FenceState` in the state store. Only a cluster that has had an archive has the table, so that the stores of a rolling
-/// upgrade stay as release 0.3.0 knows them.
+/// The `FenceState` in the state store. Only a cluster that has had an archive has the table. It cannot exist in advance:
+/// in version 6 of the store, a table without its row is damage.
 enum FenceTable {
     static let tables = Tables(creation: "", removal: "DROP TABLE IF EXISTS fence;")
 

@@ -105,7 +105,7 @@ package enum Notice: Int64, Sendable {
         _ database: StateDatabase
     ) throws(StorageError) -> [Group] {
         var (places, groups): ([[UTF8Key]: Int], [Group]) = ([:], [])
-        // Release 0.3.0 may have used this store during an upgrade, and removes no notice when a run ends.
+        // A program of protocol level 7 removes no notice when a run ends, so the store may have stale ones.
         try database.each(
             """
             SELECT poll, pin, run, event \(Self.rows) AND priority = ? AND due_ms >= ?

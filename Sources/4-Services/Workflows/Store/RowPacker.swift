@@ -67,7 +67,7 @@ struct RowPacker {
         try database.execute("DELETE FROM run_payloads WHERE run = ?", .index(run))
     }
 
-    /// Release 0.3.0 may still have to read a store of the version before.
+    /// A store of version 5 has only plain rows.
     static func canPack(_ database: StateDatabase) throws(StorageError) -> Bool {
         try database.number("PRAGMA user_version") > EngineTables.schemaVersionOfLevel7
     }

@@ -28,7 +28,7 @@ package struct RunReader {
             let sql = "SELECT run FROM run_states WHERE namespace = ? AND request_id = ? ORDER BY run DESC LIMIT 1"
             return try first(sql, .int(namespace), .text(id.text))
         case .newest(let namespace, let id):
-            // The time of release 0.1.0 could go back, so the newest run need not be the last to have ended.
+            // Before a group has settings its time can go back, so the newest run need not be the last to have ended.
             var newest: (run: UInt64, isSuperseded: Bool) = (0, true)
             try database.each(
                 """

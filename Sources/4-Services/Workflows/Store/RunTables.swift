@@ -92,7 +92,7 @@ package enum RunTables {
         return tables
     }
 
-    /// For people. `executions` and `execution_events` have the columns of the tables that release 0.2.0 had under these names.
+    /// For people. `executions` and `execution_events` have the columns of the tables that a store of version 4 has under these names.
     private static let views = """
         CREATE VIEW executions AS SELECT
             run, workflow_id, run_id, type, CASE status \(statusCases) END AS status, started_ms,

@@ -3,7 +3,7 @@ import RaftoralEngine
 import RaftoralModel
 import RaftoralStorage
 
-/// Swift runs and their checkpoints in columns that SQL can read: for the views of a backup, and in the tables of release 0.1.0.
+/// Swift runs and their checkpoints in columns that SQL can read: for the views of a backup, and in `LegacyState`.
 package enum SwiftRunRows {
     package static let runColumns = """
         (run INTEGER PRIMARY KEY, workflow_id TEXT NOT NULL, type TEXT NOT NULL, version INTEGER NOT NULL,

@@ -1,13 +1,14 @@
 import RaftoralBase
 import RaftoralRaft
+import RaftoralStorage
 
-/// The file in which version 0.1.0 keeps the first state of a group. A start moves it into the state store; nothing writes one.
+/// The file in which release 0.1.0 keeps the first state of a group. A start moves it into the state store; nothing writes one.
 ///
 ///     0 magic | 8 version u32 | 12 byte count of group and metadata u32 | 16 byte count of the data u64
 ///     | 24 checksum of the data u32 | 28 group u64 | metadata, as in `LogFormat` | checksum of all before u32 | data
 ///
 /// The data is a version (1 byte, 1), the digest of the applied entries (8), and the state (string).
-package struct SnapshotFile: Equatable {
+package struct SnapshotFile: FormerSnapshots {
     var group: GroupID
     var index: LogIndex
 
@@ -34,7 +35,6 @@ package struct SnapshotFile: Equatable {
         guard self.name == name else { return nil }
     }
 
-    /// Nil when `group` has none. A damaged one is refused: its content may be nowhere else. Blocks.
     package static func newest(of group: GroupID, in directory: String, disk: any Disk) throws(StorageError)
         -> Snapshot?
     {
@@ -43,7 +43,6 @@ package struct SnapshotFile: Equatable {
         return try load(newest, directory: directory, disk: disk)
     }
 
-    /// A file that a crash brings back is harmless, because the state store is at least as new. Blocks.
     package static func removeAll(of group: GroupID, in directory: String, disk: any Disk) throws(StorageError) {
         for name in try disk.names(in: directory) where SnapshotFile(name: name)?.group == group {
             try onDisk { () throws(DiskError) in try disk.remove(filePath(directory, name)) }

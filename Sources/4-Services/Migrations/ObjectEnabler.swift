@@ -7,8 +7,8 @@ import RaftoralRouter
 import RaftoralStorage
 import RaftoralWorkflows
 
-/// Decides whether a namespace of an earlier release gets objects. The leader of its home asks all shards for ids with their prefix.
-final class ObjectEnabler: GroupService {
+/// Decides whether a namespace from before release 0.6.0 gets objects. The leader of its home asks all shards for ids with their prefix.
+package final class ObjectEnabler: GroupService, FeatureCalls {
     /// Namespaces of an earlier release that a leader searches for ids of objects at one time.
     private static let searchCountMax = 16
 
@@ -21,8 +21,14 @@ final class ObjectEnabler: GroupService {
         job = LeaderJob(workflows.group)
     }
 
-    func reconcile(now: Nanoseconds) {
-        guard now >= scanAt, job.leads, workflows.engine.rules.hasObjects, let router = workflows.router else { return }
+    package static func start(in workflows: Workflows, _ router: Router) {
+        let enabler = ObjectEnabler(workflows)
+        router.serve(enabler.findIDs)
+        workflows.add(enabler)
+    }
+
+    package func reconcile(now: Nanoseconds) {
+        guard now >= scanAt, job.leads, let router = workflows.router else { return }
         let undecided = workflows.engine.namespaces.all.filter { $0.record.objectSupport == .undecided && $0.isHome }
         scanAt = now + (undecided.isEmpty ? .seconds(10) : .milliseconds(100))
         for namespace in undecided where job.attemptCount < Self.searchCountMax {
@@ -44,12 +50,8 @@ final class ObjectEnabler: GroupService {
     }
 
     func findIDs(_ call: any ServiceCall, _ request: FindObjectIDsRequest) {
-        workflows.read(for: call) { [workflows] engine in
+        workflows.read(for: call) { [workflows] _ in
             guard let namespace = workflows.namespace(request.namespaceName, for: call) else { return }
-            // Until then, further ids may begin.
-            guard engine.rules.hasObjects else {
-                return call.fail(.unavailable, "the group has not reached the cluster's protocol level: try again")
-            }
             // A recovery may have set the home back to before its decision.
             guard namespace.record.objectSupport == .undecided else {
                 return call.respond(FindObjectIDsResponse(hasOrdinaryRuns: !namespace.hasObjects))

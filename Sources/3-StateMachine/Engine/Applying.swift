@@ -61,7 +61,8 @@ extension ExecutionMachine {
                 }
             }
             if let run { change.allow(affordable(receivers(of: command, run), beside: run, lookUp)) }
-            result = try swiftCommands.perform(command, &change)
+            result = try swiftCommands.perform(
+                rules.knowsAllFields ? command : rules.withoutNewFields(command), &change)
         } catch {
             result = .refused(error)
         }
@@ -99,7 +100,7 @@ extension ExecutionMachine {
             return (.duplicate, [])
         }
         var change = makeChange(context)
-        // As in earlier releases, this entry delivers no message and drops no piece of a reset.
+        // At every level, this entry delivers no message and drops no piece of a reset.
         if case .adoptFunctions(let adoption) = command {
             convertRuns(adoption, &change)
             return (.done, change.effects)
@@ -121,7 +122,7 @@ extension ExecutionMachine {
             if run?.isHeld == true || scope.isClosed { try availability.require(for: command) }
             if let run { change.allow(affordable(command.receivers(from: run), beside: run, lookUp)) }
             objects.enter(command.runTarget, run, &change)
-            result = try perform(rules.obeysAllFields ? command : Rules.withoutNewFields(command), &change)
+            result = try perform(rules.knowsAllFields ? command : rules.withoutNewFields(command), &change)
         } catch {
             result = .refused(error)
         }

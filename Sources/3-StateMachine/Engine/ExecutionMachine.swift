@@ -11,7 +11,7 @@ public final class ExecutionMachine {
     public let group: GroupID
     /// The limits that decide what a command does come from `settings`; the others come from the node's configuration.
     public internal(set) var limits: WorkflowLimits { didSet { conditions = nil } }
-    /// Nil in data of release 0.1.0, until a command gives them.
+    /// Nil in a group that began below protocol level 3, until a command gives them.
     public internal(set) var settings: MachineSettings?
     /// The newest time that a command came with, once there are settings.
     public internal(set) var newestMilliseconds: Int64 = 0
@@ -26,7 +26,7 @@ public final class ExecutionMachine {
     package let endpoints: NexusEndpoints
     package let answers = StoredAnswers()
     package var deploymentChanges = DeploymentChanges()
-    /// Nil once the group has nothing of release 0.1.0 in memory.
+    /// Nil once the log has converted them, and the group has settings.
     public var formerRuns: (any FormerRuns)?
     public let namespaces: Namespaces
     /// The last split in which the group has taken part.
@@ -57,7 +57,7 @@ public final class ExecutionMachine {
     var doubtedIndex: LogIndex = 0
     package internal(set) var catalog = CodeCatalog()
     var stoppedMilliseconds: Int64 = 0
-    public internal(set) var rules = Rules(level: 0)
+    public internal(set) var rules = Rules.oldest
     public internal(set) var resetPieces = ResetPieces()
     /// Runs of functions inside nodes that need their owners.
     var owners = RunOwners()

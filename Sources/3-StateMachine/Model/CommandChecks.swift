@@ -62,16 +62,3 @@ extension WorkflowLimits {
         try require(.stateByteCount, stateByteCount + byteCount, max: stateByteCountMax)
     }
 }
-
-extension Command {
-    /// What a node of release 0.2.0 would pass over in the command. Nil: nothing. Nobody proposes it below protocol level 7.
-    package var featureOfLevel7: String? {
-        switch self {
-        case .start(let start) where start.options != nil: "options of a start"
-        case .end(let end) where end.next != nil: "continue-as-new"
-        case .delegation(let delegation) where delegation.isSignal: "signals to other workflows"
-        case .delegation(let delegation) where delegation.parentEnd != .unspecified: "children that are not awaited"
-        default: nil
-        }
-    }
-}

@@ -79,7 +79,6 @@ package final class EngineMachine: StateMachine {
         schema.migratedVersion = EngineTables.schemaVersionOfLevel7
         schema.migrate = { database throws(StorageError) in
             for feature in features { try feature.migrate(database, indexes: indexes, report: report) }
-            try UsageRows.recountIfStale(database, report: report)
         }
         var machines = StateMachines(schema: schema) { [skipped = configuration.skippedEntries] in
             EngineMachine(group: $0, features: features, limits: limits, injectedBugs: injectedBugs, skipping: skipped)
@@ -225,7 +224,7 @@ package final class EngineMachine: StateMachine {
     }
 
     private static func check(level: UInt32, at index: LogIndex) throws(StorageError) {
-        guard level > Version.protocolLevel else { return }
+        guard !Rules(level: level).areKnown else { return }
         throw .newerVersion(
             file: "log entry \(index) (protocol level \(level))", found: level, known: Version.protocolLevel)
     }
@@ -320,7 +319,7 @@ package final class EngineMachine: StateMachine {
 
     package var newestMilliseconds: Int64 { max(engine.newestMilliseconds, fence.newestMilliseconds) }
     package var logMilliseconds: Int64 { max(newestMilliseconds, engine.answers.aheadMilliseconds) }
-    package var keepsTwoTimes: Bool { engine.rules.level >= Version.guaranteesLevel }
+    package var isBelowFloor: Bool { engine.rules.isBelowFloor }
     package func time(_ span: Int64, before now: Int64) -> Int64 { engine.namespaces.jumps.time(span, before: now) }
     package var recognisedProposalCount: UInt64 { engine.recognisedProposalCount }
 
@@ -373,7 +372,7 @@ package final class EngineMachine: StateMachine {
                 try stored.database.number("SELECT count(*) FROM namespaces WHERE record IS NULL") > 0
         }
         engine.components = try features.map { try $0.init(stored, in: engine) }
-        // Only group 1 can have data of release 0.1.0.
+        // The other groups begin by a split, which waits for the conversion.
         if group != .firstWorkflows { engine.formerRuns = nil }
         return loaded
     }

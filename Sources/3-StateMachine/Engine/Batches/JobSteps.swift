@@ -67,44 +67,40 @@ extension ExecutionCommand.BatchStep: AnyLevelCommand {
 
     /// One entry acts on the run and advances the job, so each happens once.
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        var step = self
-        if !engine.rules.jobsFollowWorkflows {
-            (step.newestRunID, step.isPart, step.previousHash, step.hash) = ("", false, 0, 0)
-        }
         guard let keeper = engine.components.lazy.compactMap({ $0 as? any JobKeeper }).first,
-            keeper.isNext(step, in: engine.scope.number)
+            keeper.isNext(self, in: engine.scope.number)
         else {
             reached("a batch step comes late or twice")
             throw .outdated
         }
         if let reason = engine.availability.obstacle(to: runTarget) {
             reached("a batch step meets a held run or an import")
-            keeper.didPutOff(step, reason: reason)
+            keeper.didPutOff(self, reason: reason)
             throw .exhausted(reason)
         }
-        var problem = step.problem.isEmpty ? nil : step.problem
-        var commands = step.commands.compactMap(ExecutionCommand.BatchStep.command)
+        var problem = self.problem.isEmpty ? nil : self.problem
+        var commands = self.commands.compactMap(ExecutionCommand.BatchStep.command)
         do throws(ExecutionRejection) { try commands.rehearseControls(in: engine, change) } catch {
             if case .invalid(let reason) = error { (problem, commands) = (reason, []) }
         }
         for command in commands {
             do throws(ExecutionRejection) {
-                if case .signal(let signal) = command, !step.firstRunID.isEmpty {
-                    _ = try engine.find(signal.request.workflowExecution, chain: step.firstRunID)
+                if case .signal(let signal) = command, !firstRunID.isEmpty {
+                    _ = try engine.find(signal.request.workflowExecution, chain: firstRunID)
                 }
-                try engine.requireNewestRun(of: step, for: command, &change)
+                try engine.requireNewestRun(of: self, for: command, &change)
                 _ = try engine.perform(command, &change)
             } catch {
-                if step.mayWait, error == .closing || error == .outdated { throw error }
+                if mayWait, error == .closing || error == .outdated { throw error }
                 // A step with several commands cannot wait, because the earlier ones would act again.
-                if case .exhausted(let reason) = error, engine.rules.jobsFollowWorkflows, step.commands.count == 1 {
-                    keeper.didPutOff(step, reason: reason)
+                if case .exhausted(let reason) = error, engine.rules.jobsFollowWorkflows, self.commands.count == 1 {
+                    keeper.didPutOff(self, reason: reason)
                     throw error
                 }
                 problem = error.problem(of: command) ?? problem
             }
         }
-        keeper.didTake(step, problem: problem)
+        keeper.didTake(self, problem: problem)
         return .done
     }
 }

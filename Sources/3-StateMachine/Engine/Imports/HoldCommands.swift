@@ -60,7 +60,7 @@ extension ExecutionCommand.HoldRun: TransferCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.imports.holdable(execution)
         guard run.isRunning || run.kind == .object else { throw .notFound("workflow execution already completed") }
-        if change.rules.namesMoves, beforeRevision > 0, engine.imports.journal?.gateRevision ?? 0 >= beforeRevision {
+        if beforeRevision > 0, engine.imports.journal?.gateRevision ?? 0 >= beforeRevision {
             throw .notReady("a move of namespace '\(engine.scope.name)' has ended since this call was made: try again")
         }
         if let hold = run.hold.current {
@@ -139,7 +139,7 @@ extension ExecutionCommand.DiscardRun: TransferCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard let run = try? engine.imports.holdable(execution), !run.state.isDeleted else { return .done }
         guard let hold = run.hold.current else { throw run.refusal("is not held") }
-        if change.rules.namesMoves { try run.requireHold(since: heldMilliseconds) }
+        try run.requireHold(since: heldMilliseconds)
         try engine.imports.requireAuthority(of: importID, over: run, in: .discarding)
         guard importID.isEmpty || hold.stage != .failed else {
             throw run.refusal("may have no other copy, so only an operator can delete it")

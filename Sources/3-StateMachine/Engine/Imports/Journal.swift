@@ -149,7 +149,7 @@ extension ExecutionCommand.BeginImport: TransferCommand, RunlessCommand {
             throw .namespaceDeprecated(engine.scope.name)
         }
         journal.epoch = Epoch(rawValue: (last?.epoch.rawValue ?? 0) + 1)
-        guard epoch == 0 || epoch == journal.epoch || !change.rules.namesMoves else {
+        guard epoch == 0 || epoch == journal.epoch else {
             throw .precondition(
                 "another command has begun an import into namespace '\(engine.scope.name)': repeat this one")
         }

@@ -84,7 +84,7 @@ package struct Deliveries {
     }
 
     /// Below level 7: the workflow id of a child that waits until an entry says which run the id had last.
-    package func idToLookUp(for message: OutgoingMessage) -> String? {
+    private func idToLookUp(for message: OutgoingMessage) -> String? {
         guard case .startChild(let child)? = message.content,
             engine.starts.needsFormerRun(child.workflowID, child.workflowIDReusePolicy)
         else { return nil }

@@ -21,7 +21,8 @@ extension ExecutionCommand.UpdateNamespace: RulesLevelCommand, RunlessCommand {
     var traits: CommandTraits { .freesSpace }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        if change.rules.checksUpdatedNamespace, !id.isEmpty, id != engine.scope.record.id {
+        // A late command must not hit the next namespace of that name.
+        if !id.isEmpty, id != engine.scope.record.id {
             throw .namespaceNotFound(engine.scope.name)
         }
         try engine.namespaces.update(engine.scope, self, at: change.now)

@@ -19,21 +19,19 @@ extension ExecutionCommand.EndNexusAttempt: AnyLevelCommand {
     var expectedTasks: ExpectedTasks { .nextWorkflowTask(of: run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        var end = self
-        if !engine.rules.obeysRetryAfter { end.outcome.retryAfterMilliseconds = 0 }
-        guard end.callbackNumber == 0 else {
-            engine.endCallbackAttempt(end, &change)
+        guard callbackNumber == 0 else {
+            engine.endCallbackAttempt(self, &change)
             return .done
         }
         let run: Execution
-        if let ended = engine.lookUp(.index(end.run)), !ended.isRunning, !ended.state.operations.isEmpty {
+        if let ended = engine.lookUp(.index(self.run)), !ended.isRunning, !ended.state.operations.isEmpty {
             run = ended
         } else {
-            run = try engine.task(end.run)
+            run = try engine.task(self.run)
         }
-        guard let index = run.operations.operationIndex(ofEvent: end.scheduledEventID) else { throw .operationNotFound }
+        guard let index = run.operations.operationIndex(ofEvent: scheduledEventID) else { throw .operationNotFound }
         engine.update(run, &change) { run, change in
-            run.operations.step(at: index, &change) { $0.take(end, at: $1) }
+            run.operations.step(at: index, &change) { $0.take(self, at: $1) }
             run.operations.advanceBackground(to: change.now)
         }
         return .done

@@ -99,7 +99,7 @@ extension ExecutionCommand.ConfigureQueue: RulesLevelCommand, RunlessCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let name = request.taskQueue
         let old = engine.scope.settings(kind, name) ?? QueueSettings(kind: kind, name: name, config: .init())
-        if onlyCreates, change.rules.createsMissingLimits, old.hasSetting(of: self) { return .done }
+        if onlyCreates, old.hasSetting(of: self) { return .done }
         var new = old
         new.apply(self, at: change.now)
         engine.scope.renewEdition(of: &new, after: old, change)

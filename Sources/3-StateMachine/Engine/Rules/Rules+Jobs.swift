@@ -1,13 +1,8 @@
-import RaftoralBase
-
 // Levels 8 and 9: batch jobs and schedules.
 extension Rules {
-    /// Those of a cluster in which all nodes have this program.
-    package static let newest = Rules(level: Version.protocolLevel)
-
     /// A batch job keeps the runs that matched at its start, a step can depend on the newest run of its workflow, and a step waits
     /// for a limit. Before: the step failed, and the total shrank to what the job had found.
-    package var jobsFollowWorkflows: Bool { isLevel8 }
+    var jobsFollowWorkflows: Bool { isLevel8 }
     /// Each time of a schedule is started, skipped, missed, dropped or waiting. Before: pauses and updates lost some.
     package var accountsForTimes: Bool { isLevel8 }
     /// A schedule waits for the reset of a run that its action has continued as. Before: the next action overlapped it.

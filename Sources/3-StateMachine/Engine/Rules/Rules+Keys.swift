@@ -1,5 +1,5 @@
 extension Rules {
     /// A new Swift run has a random UUID, and the idempotency keys of its steps follow from it. Before: from its log index, which
     /// another run has after a restore or in another cluster.
-    package var makesUniqueKeys: Bool { isLevel8 }
+    var makesUniqueKeys: Bool { isLevel8 }
 }

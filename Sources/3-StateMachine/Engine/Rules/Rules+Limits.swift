@@ -11,9 +11,3 @@ extension Rules {
     /// A run that is cancelled while it waits for a limit ends at once. Before: it waited for a slot first.
     var cancelsWaitingRuns: Bool { isLevel8 }
 }
-
-// Level 10: applications declare their limits.
-extension Rules {
-    /// A command can leave an existing limit or rate as it is.
-    var createsMissingLimits: Bool { isLevel10 }
-}

@@ -1,7 +1,5 @@
 // Level 9: one side of a move is open at a time.
 extension Rules {
-    /// A beginning, a hold and a deletion name their move. Before: a delayed one acted on the next move, or after the last.
-    package var namesMoves: Bool { isLevel9 }
     /// The copy of a schedule cannot become active beside its original, and takes over all waiting actions. Before: both could act,
     /// and actions beyond the catch-up window were lost.
     package var handsOverSchedules: Bool { isLevel9 }

@@ -1,11 +1,7 @@
 // Level 8: Nexus operations and completion callbacks.
 extension Rules {
-    /// The next attempt waits as long as the server has asked for.
-    var obeysRetryAfter: Bool { isLevel8 }
     /// A callback that was given up can be sent again.
     var resendsCallbacks: Bool { isLevel8 }
-    /// The deprecation before the last callbacks of a namespace names its id. Before: a late one hit the next one of that name.
-    var checksUpdatedNamespace: Bool { isLevel8 }
     /// The first run of a cron workflow triggers the callbacks. Before: the last one, which only a termination brings about.
     var callsBackBeforeCron: Bool { isLevel8 }
     /// A request to cancel an operation reaches its handler also after the caller has ended.

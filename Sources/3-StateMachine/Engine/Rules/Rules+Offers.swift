@@ -1,4 +1,4 @@
 extension Rules {
     /// An offer may name a waiting task of any run. Before: each such task needed an entry of its own.
-    package var offersWaitingTasks: Bool { isLevel8 }
+    var offersWaitingTasks: Bool { isLevel8 }
 }

@@ -1,31 +1,25 @@
 // Level 10: an outage is no failure.
 extension Rules {
     /// A step whose attempts are used up can pause. Before: it failed, whatever it or its namespace had chosen.
-    package var pausesSteps: Bool { isLevel10 }
+    var pausesSteps: Bool { isLevel10 }
     /// A run that has ended without a result keeps a cancellation, and takes a version for its repair. Before: it never changed.
-    package var decidesAboutEndedRuns: Bool { isLevel10 }
+    var decidesAboutEndedRuns: Bool { isLevel10 }
     /// A worker can return an attempt that it has not begun. Before: that used the attempt up.
     var takesAttemptsBack: Bool { isLevel10 }
     /// A step can ask that only a report or the lease ends its attempts. Before: the timeout ended them, too.
     var waitsForOverdueAttempts: Bool { isLevel10 }
     /// The calls of new Swift runs have marks, and their keys follow names. Before: both followed positions.
-    package var namesCalls: Bool { isLevel10 }
+    var namesCalls: Bool { isLevel10 }
     /// An operator resumes a stalled Swift run, and nothing else one that has stopped a node. Before: each new owner tried again.
-    package var resumesStalledRuns: Bool { isLevel10 }
+    var resumesStalledRuns: Bool { isLevel10 }
     /// An operator can pause a Swift run. Before: that was refused.
     var pausesSwiftRuns: Bool { isLevel10 }
-    /// A Swift run can set its search attributes, and the options of its children. Before: those fields were unknown.
-    var takesSwiftOptions: Bool { isLevel10 }
-    /// The group knows which Swift workflows each member has. Before: all were taken to have the same.
-    package var hasCatalog: Bool { isLevel10 }
     /// The tasks of a durable function go only to workers that read its history's format. Before: to any worker.
     var knowsSDKFormats: Bool { isLevel10 }
-    /// The time in which a group is absent or slow ends no task of a worker. Before: it counted like any other.
-    package var excusesAbsence: Bool { isLevel10 }
     /// A jump of the time makes no ended run older. Before: a clock that was ahead at a start could expire them all.
     var discountsJumps: Bool { isLevel10 }
     /// A parent takes over a child whose start a rewind has lost. Before: its second start failed, or ran the child again.
-    package var findsForgottenChildren: Bool { isLevel10 }
+    var findsForgottenChildren: Bool { isLevel10 }
     /// A repeated completion gets its eager attempts again. Before: they timed out without having run.
     var redeliversEagerAttempts: Bool { isLevel10 }
     /// An imported run keeps the time of its arrival. Before: in a list of several shards, its old start held back newer runs.
@@ -40,6 +34,4 @@ extension Rules {
     var expectsRetriesAfterHolds: Bool { isLevel10 }
     /// A task fails if it sets a memo's key in a second Unicode normalization. Before: that replaced the value of the first.
     var refusesEquivalentMemoKeys: Bool { isLevel10 }
-    /// One entry can store a result and the decisions after it. Before: the call was refused.
-    package var finishesSteps: Bool { isLevel10 }
 }

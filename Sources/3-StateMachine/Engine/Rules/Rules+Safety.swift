@@ -9,9 +9,7 @@ extension Rules {
     /// An ended caller keeps the results of its Nexus operations. Before: the run of a later reset waited for them without end.
     var keepsLateResults: Bool { isLevel9 }
     /// One entry pauses, unpauses, resets or changes several activities, and a refusal changes none of them.
-    package var controlsActivitiesTogether: Bool { isLevel9 }
-    /// A Swift workflow can cancel an activity or a child that it has asked for.
-    var withdrawsDelegations: Bool { isLevel9 }
+    var controlsActivitiesTogether: Bool { isLevel9 }
     /// A parent hears that its child's id is taken only if it is, and a full cluster refuses no child. Before: each refusal said so.
     var namesRefusalsOfChildren: Bool { isLevel9 }
 }

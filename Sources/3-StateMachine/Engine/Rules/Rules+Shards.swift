@@ -1,16 +1,16 @@
 // Level 9: shards behave as one group.
 extension Rules {
     /// An update that is sent again finds the run that has accepted it. Before: it acted again in the next run of its workflow id.
-    package var remembersUpdates: Bool { isLevel9 }
+    var remembersUpdates: Bool { isLevel9 }
 
     /// A child in another shard gets its first task when its parent has recorded its start. Before: at once, also after the parent's end.
     var confirmsChildren: Bool { isLevel9 }
 
     /// A run's messages wait for those of the earlier runs of its id. Before: a successor repeated some remote ones, and overtook the rest.
-    package var ordersMessagesOfRuns: Bool { isLevel9 }
+    var ordersMessagesOfRuns: Bool { isLevel9 }
 
     /// An ended run keeps the answers from its own group, too. Before: a reset sent those messages again.
-    package var keepsLocalAnswers: Bool { isLevel9 }
+    var keepsLocalAnswers: Bool { isLevel9 }
 
     /// A change of a schedule's times keeps all overdue actions, or is refused. Before: it dropped those beyond 256.
     package var keepsOverdueActions: Bool { isLevel9 }

@@ -1,6 +1,4 @@
 import RaftoralBase
-import RaftoralEngineMessages
-import RaftoralTemporalMessages
 
 /// Where the protocol level of a group changes what an entry does. Entries of released levels keep their results, because nodes of
 /// two releases apply the same log, and a restart applies it again. No other place compares levels.
@@ -10,8 +8,23 @@ public struct Rules: Equatable, Sendable {
 
     public init(level: UInt32) { self.level = level }
 
-    private var isLevel7: Bool { level >= Version.rulesLevel }
-    /// Only the files of this folder use these. Release 0.5.0 has level 9, so a new rule needs level 10.
+    /// Those of a group that begins in a cluster of this level.
+    init(ofCluster level: UInt32) { self.level = level >= Version.rulesLevel ? level : 0 }
+
+    static let oldest = Rules(level: 0)
+    /// Those of a cluster in which all nodes have this program.
+    package static let newest = Rules(level: Version.protocolLevel)
+
+    /// False: only a later program can apply the entries.
+    package var areKnown: Bool { level <= Version.protocolLevel }
+    /// The group only applies its log and raises its level. It takes no other command.
+    package var isBelowFloor: Bool { level < Version.floorLevel }
+    package func isBehind(_ clusterLevel: UInt32) -> Bool { level < clusterLevel }
+    /// False: a command has to pass `withoutNewFields`.
+    var knowsAllFields: Bool { isLevel10 }
+
+    /// Only the files of this folder use these. Level 10 is released, so a new rule needs level 11.
+    var isLevel7: Bool { level >= Version.rulesLevel }
     var isLevel8: Bool { level >= Version.correctionsLevel }
     var isLevel9: Bool { level >= Version.guaranteesLevel }
     var isLevel10: Bool { level >= Version.applicationsLevel }
@@ -76,49 +89,14 @@ public struct Rules: Equatable, Sendable {
     /// A cron schedule may name a time zone. Before: only UTC.
     var takesZones: Bool { isLevel7 }
     /// Workflows call Nexus operations, and have completion callbacks.
-    public var hasNexus: Bool { isLevel7 }
+    var hasNexus: Bool { isLevel7 }
 
     // MARK: - Level 7: features
 
     /// An entry names its namespace.
-    package var hasNamespaces: Bool { isLevel7 }
+    var hasNamespaces: Bool { isLevel7 }
     /// Queues obey priorities, and count attempts for their limits.
     var ordersAndLimitsTasks: Bool { isLevel7 }
-    package var hasDeployments: Bool { isLevel7 }
-    package var hasStandaloneActivities: Bool { isLevel7 }
-
-    /// The command as a program of level 6 reads it.
-    static func withoutNewFields(_ command: ExecutionCommand) -> ExecutionCommand {
-        switch command {
-        case .start(var start):
-            start.request.links = []
-            start.request.onConflictOptions = nil
-            (start.request.versioningOverride, start.request.eagerWorkerDeploymentOptions) = ([], [])
-            start.signal?.links = []
-            start.update?.request?.dropNewFields()
-            return .start(start)
-        case .signal(var signal):
-            signal.request.links = []
-            return .signal(signal)
-        case .cancel(var cancel):
-            cancel.request.links = []
-            return .cancel(cancel)
-        case .terminate(var terminate):
-            terminate.request.links = []
-            return .terminate(terminate)
-        case .update(var update):
-            update.request.request?.dropNewFields()
-            return .update(update)
-        case .startActivity(var start):
-            start.taskQueue = ""
-            return .startActivity(start)
-        default: return command
-        }
-    }
-}
-
-extension Temporal.Request {
-    fileprivate mutating func dropNewFields() {
-        (links, completionCallbacks, propagatedNexusSerializationContext) = ([], [], [])
-    }
+    var hasDeployments: Bool { isLevel7 }
+    var hasStandaloneActivities: Bool { isLevel7 }
 }

@@ -34,7 +34,7 @@ public final class Execution {
     /// Cached from the state of `hold`.
     package internal(set) var isHeld = false
     /// Below level 7: entries no longer find the run.
-    package internal(set) var isForgotten = false
+    var isForgotten = false
     /// The run was read from cold storage.
     package internal(set) var isExported = false
     /// Nil outside a machine, and when the namespace has been deleted before the run was fetched.
@@ -330,7 +330,7 @@ public final class Execution {
     /// Failures of attempts may add 4 KiB for each activity.
     static let openByteCountMax = 16 << 20
 
-    /// A run from an earlier release may be beyond the limit already, and continues as long as it does not grow.
+    /// A run from before `Rules.boundsState` may be beyond the limit already, and continues as long as it does not grow.
     func hasRoom(for byteCount: Int, _ change: borrowing Change) -> Bool {
         byteCount <= 0 || !change.rules.boundsState || openByteCount + byteCount <= Self.openByteCountMax
     }

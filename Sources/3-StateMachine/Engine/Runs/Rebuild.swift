@@ -37,8 +37,7 @@ struct Rebuild {
             // Checkpoints have other links and limits.
             if !run.state.isOfSwift { try check.link(attributes) }
         } catch {
-            // Release 0.4.0 has imported histories with flaws.
-            if isImport || change.rules.level >= Version.guaranteesLevel { flaw = flaw ?? error }
+            if isImport || change.rules.expectsFlawlessHistories { flaw = flaw ?? error }
         }
         guard !onlyChecks else { return }
         var past = PastEvent(event: event, attributes: attributes, isImport: isImport, change: change)

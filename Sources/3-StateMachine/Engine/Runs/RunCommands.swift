@@ -51,12 +51,12 @@ extension ExecutionCommand.Advance: AnyLevelCommand {
     }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        if announcesJump, change.rules.discountsJumps { engine.namespaces.jumps.noticeMilliseconds = change.now }
+        if announcesJump { engine.namespaces.jumps.noticeMilliseconds = change.now }
         guard let run = engine.lookUp(.index(run)) else { return .done }
         change.lookup = former.map { .found($0) }
         engine.update(run, &change) { run, change in
             engine.rewinds.doubtAttempts(of: run)
-            if let presence, change.rules.excusesAbsence {
+            if let presence {
                 run.activities.excuse(presence, now: change.now)
                 run.workflowTask.excuse(presence, now: change.now)
             }

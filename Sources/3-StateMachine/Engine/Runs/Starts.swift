@@ -85,7 +85,7 @@ package struct RunStarts {
     }
 
     /// Below level 7: whether a run that the machine has forgotten may forbid such a start. The proposer has to look that up.
-    package func needsFormerRun(_ workflowID: String, _ policy: Temporal.WorkflowIdReusePolicy) -> Bool {
+    func needsFormerRun(_ workflowID: String, _ policy: Temporal.WorkflowIdReusePolicy) -> Bool {
         engine.newestForgotten > 0 && (policy == .rejectDuplicate || policy == .allowDuplicateFailedOnly)
             && engine.run(workflowID: workflowID) == nil
     }

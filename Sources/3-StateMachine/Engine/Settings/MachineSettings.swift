@@ -99,7 +99,7 @@ extension ExecutionMachine {
     /// The first state of a new cluster, from the configuration of its first node.
     public func begin(level: UInt32, requestKey: SipKey, at milliseconds: Int64) {
         use(MachineSettings(limits, requestKey: requestKey), at: milliseconds)
-        if level >= Version.rulesLevel { rules = Rules(level: level) }
+        rules = Rules(ofCluster: level)
         formerRuns = nil
     }
 

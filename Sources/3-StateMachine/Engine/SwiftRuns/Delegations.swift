@@ -7,15 +7,12 @@ import RaftoralTemporalMessages
 // Swift workflows delegate work to others: activities of SDK workers, children, and the delivery of signals.
 extension SwiftCommands {
     func begin(
-        _ asked: Command.Delegation, of run: Execution, _ function: WorkflowRun, _ change: inout Change
+        _ delegation: Command.Delegation, of run: Execution, _ function: WorkflowRun, _ change: inout Change
     ) throws(CommandRejection) -> CommandResult {
-        if asked.withdraws, engine.rules.withdrawsDelegations {
-            engine.update(run, &change) { $0.swift.withdraw(at: asked.position, $1) }
+        if delegation.withdraws {
+            engine.update(run, &change) { $0.swift.withdraw(at: delegation.position, $1) }
             return .recorded
         }
-        var delegation = asked
-        if !engine.rules.obeysAllFields { (delegation.isSignal, delegation.parentEnd) = (false, .unspecified) }
-        if !engine.rules.pausesSteps { delegation.onMaxAttempts = "" }
         var record = HistoryEvent(
             position: delegation.position, kind: delegation.kind,
             key: delegation.key, value: nil, failure: "", attempt: 1, epoch: delegation.epoch, index: change.index,
@@ -35,7 +32,7 @@ extension SwiftCommands {
             try change.limits.require(.runningCount, engine.runningCount + 1, max: change.limits.runningCountMax)
         }
         var command = Temporal.Command(delegation, named: record.delegationID)
-        if engine.rules.takesSwiftOptions, let options = delegation.options,
+        if let options = delegation.options,
             case .startChildWorkflowExecutionCommandAttributes(var child)? = command.attributes
         {
             do { try child.add(options, parent: run, engine.rules) } catch {
@@ -203,9 +200,14 @@ struct DelegationEnd {
 }
 
 /// `temporal.api.failure.v1.Failure` as functions have it: a text, and the error itself where its type is known.
-struct FunctionFailure {
+package struct FunctionFailure {
     var message: String
     var error: Payload?
+
+    package init(message: String, error: Payload? = nil) {
+        self.message = message
+        self.error = error
+    }
 }
 
 extension FunctionFailure {
@@ -215,7 +217,7 @@ extension FunctionFailure {
         if case .applicationFailureInfo(let info)? = failure?.failureInfo { error = Payload(list: info.details) }
     }
 
-    func encoded() -> [UInt8] {
+    package func encoded() -> [UInt8] {
         Temporal.Failure(
             message: message, source: "Swift", failureInfo: .applicationFailureInfo(.init(details: error?.list ?? []))
         ).encoded()

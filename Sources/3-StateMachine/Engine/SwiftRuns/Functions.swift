@@ -28,15 +28,15 @@ struct SwiftCommands {
             guard checkpoint.value != nil || !checkpoint.failure.isEmpty else {
                 throw .invalid("the checkpoint has neither a value nor a failure")
             }
-            if !checkpoint.searchAttributes.isEmpty, engine.rules.takesSwiftOptions {
+            if !checkpoint.searchAttributes.isEmpty {
                 return try upsert(checkpoint.searchAttributes, by: record, in: run, function, &change)
             }
-            if engine.rules.resumesSteps { record.begunCount = checkpoint.begunCount }
-            if engine.rules.pausesSteps, record.kind == .step {
+            record.begunCount = checkpoint.begunCount
+            if record.kind == .step {
                 record.isFinal = checkpoint.isFinal && !record.failure.isEmpty
                 record.undoneKey = checkpoint.undoneKey
             }
-            if engine.rules.pausesSteps, let exhaustion = checkpoint.exhaustion, record.kind == .step,
+            if let exhaustion = checkpoint.exhaustion, record.kind == .step,
                 !record.failure.isEmpty
             {
                 if let result = try pause(record, after: exhaustion, in: run, function, &change) { return result }

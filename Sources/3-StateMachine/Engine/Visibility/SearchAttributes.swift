@@ -21,7 +21,7 @@ extension Temporal.SearchAttributes {
     }
 
     /// One value that SDKs cannot read breaks every list that has its run.
-    /// - Parameter present: what the run has already. That may stay, even if an earlier release should have refused it.
+    /// - Parameter present: what the run has already. That may stay, even if it came before `Rules.checksSearchAttributes`.
     func problem(_ types: SearchAttributeTypes, present: Self? = nil) -> String? {
         var first: (name: String, problem: String)?
         for (name, value) in indexedFields where present?.indexedFields[name]?.data != value.data || !value.hasKnownForm

@@ -24,7 +24,7 @@ package struct EngineTables {
 
     /// Has the tables of version 5, and the fields that protocol level 8 adds to their messages.
     package static let schemaVersion: Int64 = 6
-    /// A store keeps this version below level 8, so that release 0.3.0 can use its images during a rolling upgrade.
+    /// A store keeps this version below level 8, so that its node can still go back to release 0.3.0.
     package static let schemaVersionOfLevel7: Int64 = 5
 
     static let tables = Tables(
@@ -52,8 +52,7 @@ package struct EngineTables {
     // MARK: - Writing
 
     mutating func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
-        batch.schemaVersion =
-            engine.storedState.level >= Version.correctionsLevel ? Self.schemaVersion : Self.schemaVersionOfLevel7
+        batch.schemaVersion = engine.rules.packsRows ? Self.schemaVersion : Self.schemaVersionOfLevel7
         batch.blob = engine.storedSettings
         let state = Self.statement(engine.storedState)
         batch.execute(state.sql, state.values)

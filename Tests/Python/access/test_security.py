@@ -77,21 +77,22 @@ def test_tls_with_grpcio_openssl_and_curl(processes, certs):
     assert "<html" in done.stdout, done
 
 
-@pytest.mark.parametrize("stage", ["nothing", "a part of the first record"])
-def test_thousands_of_callers_who_never_finish_their_handshake(processes, certs, stage):
+def test_thousands_of_callers_who_never_finish_their_handshake(processes, certs):
     """Each is cut, the oldest first when there are too many; others get in meanwhile."""
-    node = start(processes, "--bootstrap", *server_flags(certs))
-    host, port = node.address.rsplit(":", 1)
-    callers = [socket.create_connection((host, int(port)), timeout=PATIENCE) for _ in range(many_descriptors(2000))]
-    for caller in callers:
-        if stage != "nothing":
-            caller.sendall(b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03")
-    for number in range(20):
-        # A connection of its own each time.
-        with channel(node, certs / "ca.pem", options=[("grpc.use_local_subchannel_pool", 1)]) as secure:
-            assert put(secure, key=f"meanwhile-{number}").revision > 0
-    memory = next(line for line in open(f"/proc/{node.process.pid}/status") if line.startswith("VmRSS"))
-    assert int(memory.split()[1]) < 400 << 10, memory
+    nodes, callers = [], []
+    # One node gets nothing, and one a part of the first record. Their timeouts pass together.
+    for sent in b"", b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03":
+        nodes.append(node := start(processes, "--bootstrap", *server_flags(certs)))
+        own = [socket.create_connection(("127.0.0.1", node.port), timeout=PATIENCE) for _ in range(many_descriptors(4000) // 2)]
+        callers += own
+        for caller in own if sent else []:
+            caller.sendall(sent)
+        for number in range(20):
+            # A connection of its own each time.
+            with channel(node, certs / "ca.pem", options=[("grpc.use_local_subchannel_pool", 1)]) as secure:
+                assert put(secure, key=f"meanwhile-{number}").revision > 0
+        memory = next(line for line in open(f"/proc/{node.process.pid}/status") if line.startswith("VmRSS"))
+        assert int(memory.split()[1]) < 400 << 10, memory
     for caller in callers:
         try:
             while caller.recv(4096):
@@ -99,8 +100,9 @@ def test_thousands_of_callers_who_never_finish_their_handshake(processes, certs,
         except ConnectionResetError:
             pass
         caller.close()
-    with channel(node, certs / "ca.pem") as secure:
-        assert put(secure).revision > 0
+    for node in nodes:
+        with channel(node, certs / "ca.pem") as secure:
+            assert put(secure).revision > 0
 
 
 def test_mutual_tls(processes, certs, expired):

@@ -94,9 +94,12 @@ class Tab:
         done = subprocess.run(["bash", "-c", line], env=surroundings, capture_output=True, text=True, timeout=PATIENCE, check=False)
         assert done.returncode == 0, f"{line}\n{done.stdout}{done.stderr}"
         self.button("Close", self.dialog).click()
-        # Spares the wait for the next poll.
-        self.page.evaluate("dispatchEvent(new Event('refresh'))")
+        self.refresh()
         return done.stdout
+
+    def refresh(self):
+        """Spares the wait for the next poll."""
+        self.page.evaluate("dispatchEvent(new Event('refresh'))")
 
     def overflow(self):
         """The pixels by which the page, or its dialog, is wider than its place."""

@@ -355,7 +355,9 @@ def test_selected_runs_and_all_of_a_filter_get_batch_jobs(tab, player, by):
         tab.confirm(by)
         if by == "command":
             tab.open("batches")
-        tab.shows("Done", f"{count} of {count} done", within=tab.row(f"{action} {player.name}"))
+        job = tab.row(f"{action} {player.name}")
+        wait_for("the job is done", lambda: tab.refresh() or "Done" in job.text_content())
+        tab.shows(f"{count} of {count} done", within=job)
 
     for suffix in "abcd":
         start_approval(player, suffix)

@@ -89,12 +89,13 @@ class RunContext implements Context {
   readonly #bound: Partial<Record<Call, Handler>> = {};
 
   // Each call first checks that the function itself makes it. It is bound on demand, so that a function can take `{ step }`.
-  // The class has no name yet while its static parts run in a bundle of esbuild 0.17.
   static {
+    // biome-ignore lint/complexity/noThisInStatic: in a bundle of esbuild 0.17, the class has no name yet.
+    const { prototype } = this;
     for (const [name, waits] of Object.entries(WAITS) as [Call, boolean][]) {
-      const method = RunContext.prototype[name] as Handler;
+      const method = prototype[name] as Handler;
       const isOwned = waits || name === "undo" || name === "undoCall" || name === "throwIfCancelled";
-      Object.defineProperty(RunContext.prototype, name, {
+      Object.defineProperty(prototype, name, {
         get(this: RunContext): Handler | undefined {
           this.#bound[name] ??= (...args) =>
             (waits ? this.#run.denial() : this.#run.checkAccess()) ??

@@ -46,7 +46,7 @@ const tour = app.function("tour", async (ctx, text, isContinued) => {
 
 app.function("holds", async (ctx, size, count = 1) => {
   const make = () => write("make") ?? "x".repeat(size);
-  const lease = OPTIONS.lease ? 1000 * Math.max(20, OPTIONS.lease) : undefined;
+  const lease = OPTIONS.lease ? 1000 * (OPTIONS.step_lease ?? Math.max(20, OPTIONS.lease)) : undefined;
   let total = 0;
   ctx.onUpdate("poke", (given) => given.length);
   try {

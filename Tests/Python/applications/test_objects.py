@@ -19,7 +19,7 @@ from support.nodes import PATIENCE, Processes, Program, wait_for
 from support.reference_data import REPOSITORY
 
 EXAMPLES = REPOSITORY / "Examples/Functions/objects"
-PYTHON = ["env", PYTHON_PATH, *CACHED_BYTECODE, sys.executable]
+PYTHON = ["env", PYTHON_PATH, CACHED_BYTECODE, sys.executable]
 BALANCES = ["refused: ada has too little money", "refused: eve has no account", "ada has 70", "bob has 130"]
 # The test server's clock also runs by itself, so periods are far longer than any test.
 HOUR = 3600

@@ -53,11 +53,12 @@ def site(processes, address, language, cache_size):
 
 
 @pytest.fixture(params=sorted(path.parent.name for path in RELEASES.glob("*/raftoral-*.whl")))
-def packages(request, language, tmp_path):
-    """A folder with the released package `raftoral`."""
+def packages(request, language, tmp_path_factory):
+    """A folder with the released package `raftoral`. Tests share it, so that Python compiles it once."""
     from compatibility.unfinished_runs import unpack_sdk
 
-    return unpack_sdk(request.param, language, tmp_path / "packages")
+    folder = tmp_path_factory.getbasetemp() / f"packages-{language}-{request.param}"
+    return folder if folder.exists() else unpack_sdk(request.param, language, folder)
 
 
 @pytest.fixture

@@ -72,7 +72,7 @@ async def tour(ctx, text, is_continued=False):
 @app.function
 async def holds(ctx, size, count=1):
     ctx.on_update("poke", lambda given: len(given))
-    calls = ctx.options(lease=max(20, OPTIONS["lease"])) if OPTIONS["lease"] else ctx
+    calls = ctx.options(lease=OPTIONS.get("step_lease") or max(20, OPTIONS["lease"])) if OPTIONS["lease"] else ctx
     try:
         texts = [await calls.step(make, size) for _ in range(count)]
         await ctx.receive("go")

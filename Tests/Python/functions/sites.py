@@ -29,7 +29,7 @@ STEP_CALLS = "", "", "task", "separate"
 PYTHON_PATH = f"PYTHONPATH={REPOSITORY / 'SDKs/Python'}:{REPOSITORY / 'Tests/Python'}"
 PYTHON = ["env", PYTHON_PATH, sys.executable, "-B"]
 # Hundreds of workers start, and each would compile the SDK again.
-CACHED_BYTECODE = ["PYTHONDONTWRITEBYTECODE=", f"PYTHONPYCACHEPREFIX={REPOSITORY / '.build/bytecode'}"]
+CACHED_BYTECODE = "PYTHONDONTWRITEBYTECODE="
 
 
 @functools.cache
@@ -43,7 +43,7 @@ def interpreter(language, packages=None):
     if language == "typescript":
         own = node_command()
         return ["env", f"NODE_PATH={packages}", "node"] if packages else own
-    return ["env", f"PYTHONPATH={packages}:{REPOSITORY / 'Tests/Python'}", sys.executable, "-B"] if packages else PYTHON
+    return ["env", f"PYTHONPATH={packages}:{REPOSITORY / 'Tests/Python'}", CACHED_BYTECODE, sys.executable] if packages else PYTHON
 
 
 def command_of(language, name, packages=None):
@@ -53,7 +53,7 @@ def command_of(language, name, packages=None):
     if packages:
         return [*usual, *program]
     if language == "python":
-        return ["env", PYTHON_PATH, *CACHED_BYTECODE, runtimes.python(runtime) if runtime else sys.executable, *program]
+        return ["env", PYTHON_PATH, CACHED_BYTECODE, runtimes.python(runtime) if runtime else sys.executable, *program]
     return list(runtimes.javascript(runtime, *program)) if runtime else [*usual, *program]
 
 

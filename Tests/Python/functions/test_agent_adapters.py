@@ -5,6 +5,7 @@ import threading
 import uuid
 
 import pytest
+import raftoral
 
 from functions.model_server import ModelServer, call, script
 from functions.pauses import await_pause
@@ -235,7 +236,9 @@ def test_a_cancellation_ends_the_wait_for_an_approval(site):
 
 def test_a_deploy_may_change_prompts_but_not_remove_a_called_tool(site, model):
     only(site, cache=0)
-    run = site.start("catch", prompt := script([PAY], [REFUND]), {})
+    # A stalled run is tried again after the lease of the app that has started it.
+    catch = raftoral.App("callers", lease=5).remote("catch", queue=site.queue)
+    run = site.client.start(catch, prompt := script([PAY], [REFUND]), {})
     name = approval_id(site, run)
     deploy(site, run.id, "without_pay")
     run.signal(name, True)

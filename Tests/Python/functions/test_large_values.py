@@ -12,6 +12,7 @@ from functions.pauses import await_pause
 from functions.sites import IS_LONG, Site, failure, needs_raftoral, result
 from support.nodes import wait_for
 
+pytestmark = pytest.mark.long
 SIZE = 200_000
 TEXT = "x" * SIZE
 long = pytest.mark.skipif(not IS_LONG, reason="for the release check")
@@ -143,7 +144,7 @@ def test_a_forged_reference_reads_nothing(site, store):
 
 def test_a_failed_upload_is_retried_under_new_names_while_heartbeats_keep_the_attempt(site, store):
     site.open_gate("down")
-    site.worker(delay=0)
+    site.worker(delay=0, step_lease=6)
     run = site.start("holds", SIZE, signal=("go", None))
     site.await_effect("refused", 3)
 

@@ -132,10 +132,10 @@ class Shop:
         self.address, self.monkeypatch, self.caplog = address, monkeypatch, caplog
         self.queue, self.is_paused = f"plain-{uuid.uuid4()}", False
 
-    def load(self, old="", new="", strict=True):
+    def load(self, old="", new="", strict=True, lease=None):
         """The shop's module has another name each time, as a script has when a test imports it."""
         assert old in BANK + SHOP
-        app = raftoral.App(self.queue, strict=strict, on_max_attempts="fail")
+        app = raftoral.App(self.queue, strict=strict, on_max_attempts="fail", lease=lease)
         for name, source in ("flow_bank", BANK), (f"shop_{uuid.uuid4().hex}", SHOP):
             self.monkeypatch.setitem(sys.modules, name, module := types.ModuleType(name))
             vars(module).update(app=app, pause=self.pause)
@@ -159,7 +159,8 @@ class Shop:
         return asyncio.run(main())
 
     def begin_purchase(self, strict=True):
-        module = self.load(strict=strict)
+        # A stalled run is tried again after this lease.
+        module = self.load(strict=strict, lease=2)
         buy = module.buy.options(id=self.queue)
         self.outcome(module, lambda: buy.start("pen", ordered=module.date(2001, 1, 1)), lambda: self.is_paused)
 

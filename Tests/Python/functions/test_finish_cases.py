@@ -13,7 +13,7 @@ from functions.sites import failure, needs_raftoral, result
 from support.nodes import PATIENCE, wait_for
 
 # ruff: noqa: F811
-pytestmark = needs_raftoral
+pytestmark = [needs_raftoral, pytest.mark.long]
 only_python = pytest.mark.parametrize("language", ["python"])
 
 

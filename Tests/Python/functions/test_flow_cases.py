@@ -17,7 +17,7 @@ from support.grpc_proxy import Proxy
 from support.nodes import PATIENCE, wait_for
 from support.temporal_player import Player
 
-pytestmark = needs_raftoral
+pytestmark = [needs_raftoral, pytest.mark.long]
 long_only = pytest.mark.skipif(not IS_LONG, reason="the release check has it")
 
 

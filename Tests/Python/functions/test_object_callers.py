@@ -11,7 +11,7 @@ from sharding.groups import Groups
 from support.grpc_proxy import Proxy
 from support.nodes import wait_for
 
-pytestmark = needs_raftoral
+pytestmark = [needs_raftoral, pytest.mark.long]
 bank, banks = fixtures.bank, fixtures.banks
 
 

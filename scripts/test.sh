@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Runs `make check`, builds once and runs every test: XCTest, the Raft traces, the Python tests against the built program, the
+# Runs `make check` and every test: XCTest, the Raft traces, the Python tests against the built program, the
 # simulator. Arguments: some of these parts.
 # Each runner's own closing lines go to the terminal; a table of the parts follows. Fails if any part fails.
 #
-# Tests with real clocks run in the foreground, one part after the other. Parts that only compute run in the background with
-# a low priority, so they take the processor time that the others leave.
+# Tests with real clocks run in the foreground, one part after the other. The Python tests mostly wait, so they begin as soon as
+# the programs are built. What only computes runs in the background with a low priority, and takes the processor time that they
+# leave: the checks, the build of the Swift tests, and the simulator.
 #
 # RAFTORAL_VARIANTS=all adds further seeds and variants, as `make release-check` does.
 set -uo pipefail
@@ -37,7 +38,7 @@ allocator=libjemalloc.so.2
 # a database.
 packages() {
     scripts/deps.sh shellcheck iproute2 nftables golang-go golang-google-grpc-dev chromium eslint node-typescript \
-        dpkg-dev nginx haproxy nghttp2-server zsh fish postgresql &&
+        esbuild dpkg-dev nginx haproxy nghttp2-server zsh fish postgresql &&
         scripts/venv.sh >/dev/null && scripts/testing/promtool.sh >/dev/null
 }
 
@@ -48,16 +49,19 @@ bytecode() {
     return 0
 }
 
-prepare() { packages && { ! wanted python || bytecode; }; }
-check() { prepare && nice -n 19 make check; }
+prepare() { packages && scripts/packaging/build-typescript.sh && { ! wanted python || bytecode; }; }
+check() { nice -n 19 make check; }
 
-build() { RAFTORAL_OPTIMIZE=1 scripts/swift-build.sh --build-tests "${swift_options[@]}" -j "$cores"; }
+build() { RAFTORAL_OPTIMIZE=1 scripts/swift-build.sh "${swift_options[@]}" -j "$cores"; }
+build_tests() { RAFTORAL_OPTIMIZE=1 nice -n 19 scripts/swift-build.sh --build-tests "${swift_options[@]}" -j "$cores"; }
 
 test_program=$bin/raftoralPackageTests.xctest
 run_classes=(python3 -B scripts/testing/xctest.py "$test_program" "$part_logs/xctest" --jobs "${TEST_JOBS:-$cores}")
 
 xctest() {
     local code=0 module
+    # It waits for the same build in the background.
+    build_tests || return 1
     for module in $(scripts/testing/test-modules.sh); do
         [ -d "$bin/${module}Tests.build" ] ||
             { echo "test: Tests/${module}Tests was not built: add it to Package.swift" >&2; code=1; }
@@ -68,7 +72,9 @@ xctest() {
 }
 
 # These classes have virtual clocks, so they can wait for a core.
-simulated_xctest() { nice -n 19 "${run_classes[@]}" --filter '^SimulatorTests\.' --simulator-allocator "$allocator"; }
+simulated_xctest() {
+    build_tests && nice -n 19 "${run_classes[@]}" --filter '^SimulatorTests\.' --simulator-allocator "$allocator"
+}
 
 conformance() { scripts/testing/conformance.sh "$bin/raft-conformance"; }
 
@@ -77,7 +83,7 @@ python_tests() {
     local python
     python=$(scripts/venv.sh) || return 1
     RAFTORAL="$bin/raftoral" "$python" -m pytest Tests/Python -q --durations 10 \
-        -n "${TEST_JOBS:-$((2 * cores + 1))}" --dist loadfile --no-loadscope-reorder --max-worker-restart 0 |
+        -n "${TEST_JOBS:-$((4 * cores))}" --dist loadfile --no-loadscope-reorder --max-worker-restart 0 |
         tee "$part_logs/python.log"
 }
 
@@ -97,17 +103,17 @@ stop_after_failure() {
 # In the background sudo could not ask for a password.
 [ "$(id -u)" = 0 ] || packages || exit
 # The build leaves a core idle while it waits for one large module.
-preparation=prepare
-! wanted check || preparation=check
-start_part $preparation $preparation
+start_part prepare prepare
 ! wanted 'xctest|conformance|python|simulator' || part build build
-finish_part $preparation
+finish_part prepare
 stop_after_failure
 ! wanted xctest || start_part xctest-virtual simulated_xctest
+! wanted check || start_part check check
 ! wanted simulator || start_part simulator simulator
-! wanted xctest || part xctest xctest
 ! wanted conformance || part conformance conformance
 ! wanted python || part python python_tests
+! wanted xctest || part xctest xctest
+! wanted check || finish_part check
 ! wanted simulator || finish_part simulator
 ! wanted xctest || finish_part xctest-virtual
 echo

@@ -3,7 +3,7 @@
 @usableFromInline package struct InjectedBugs: ExpressibleByArrayLiteral, Sendable {
     @usableFromInline var bits: UInt128 = 0
 
-    package init(arrayLiteral kinds: Kind...) {
+    @inlinable package init(arrayLiteral kinds: Kind...) {
         for kind in kinds { bits |= 1 << kind.rawValue }
     }
 

@@ -31,7 +31,7 @@ extension ListedStore {
     fileprivate func page(of job: BatchJob) throws -> BatchPage {
         let filter = try condition(job.request.visibilityQuery)
         return try read { search throws(StorageError) in
-            try BatchPage(BatchPlanner(job, search, .newest, at: nil), count: 2, filter)
+            try BatchPage(BatchPlanner(job, search, at: nil), count: 2, filter)
         }
     }
 

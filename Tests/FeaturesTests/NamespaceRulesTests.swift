@@ -6,7 +6,7 @@ import XCTest
 @testable import RaftoralFeatures
 
 final class NamespaceRulesTests: XCTestCase {
-    private let rules = NamespaceRules(retentionMillisecondsMin: 3_600_000, pausesSteps: false)
+    private let rules = NamespaceRules(retentionMillisecondsMin: 3_600_000)
 
     private func registration(_ change: (inout Temporal.RegisterNamespaceRequest) -> Void) -> String? {
         var request = Temporal.RegisterNamespaceRequest(
@@ -41,10 +41,9 @@ final class NamespaceRulesTests: XCTestCase {
         XCTAssertNotNil(registration { $0.clusters = [.init(clusterName: "other")] })
     }
 
-    func test_theChoiceToPauseWaitsForTheUpgrade() {
-        XCTAssertEqual(
-            registration { $0.data["raftoral.on_max_attempts"] = "pause" },
-            "steps can pause once all nodes run 0.6.0: finish the upgrade")
+    func test_stepsPauseOrFail() {
+        XCTAssertNotNil(registration { $0.data["raftoral.on_max_attempts"] = "wait" })
+        XCTAssertNil(registration { $0.data["raftoral.on_max_attempts"] = "pause" })
         XCTAssertNil(registration { $0.data["raftoral.on_max_attempts"] = "fail" })
     }
 

@@ -12,7 +12,8 @@ final class MembershipTests: LoopTestCase {
     private var nodes: TestNodes { TestNodes(loop: loop) }
 
     private func configuration(
-        level: UInt32 = 1, bootstrap: Bool = false, peers: [HostPort] = [], address: HostPort = .anyPort
+        level: UInt32 = Version.protocolLevel, bootstrap: Bool = false, peers: [HostPort] = [],
+        address: HostPort = .anyPort
     ) -> NodeConfiguration {
         var configuration = NodeConfiguration(
             address: address, dataDirectory: "/data", bootstrap: bootstrap, peers: peers, discoveryTimeoutSeconds: 60)
@@ -38,36 +39,36 @@ final class MembershipTests: LoopTestCase {
         let disk = MemoryDisk()
         try onLoop {
             let test = test.value
-            let new = try await test.start(test.configuration(level: 2, bootstrap: true))
-            try await loop.until("alone it knows all") { try await new.status.protocolLevel == 2 }
+            let new = try await test.start(test.configuration(level: 10, bootstrap: true))
+            try await loop.until("alone it knows all") { try await new.status.protocolLevel == 10 }
             do {
-                _ = try await test.start(test.configuration(level: 1, peers: [new.address]))
+                _ = try await test.start(test.configuration(level: 9, peers: [new.address]))
                 XCTFail("an old program joins")
             } catch NodeError.joinRefused(let reason) {
                 XCTAssertTrue(reason.contains("too old"), reason)
             }
-            let other = try await test.start(test.configuration(level: 3, peers: [new.address]), disk: disk)
+            let other = try await test.start(test.configuration(level: 11, peers: [new.address]), disk: disk)
             try await loop.until("both have come") {
-                try await new.status.members.map(\.protocolLevel) == [2, 3]
+                try await new.status.members.map(\.protocolLevel) == [10, 11]
             }
             let level = try await new.status.protocolLevel
-            XCTAssertEqual(level, 2)
+            XCTAssertEqual(level, 10)
             let address = other.address
             await other.shutdown()
             // Going back to what all know is possible; further is not.
-            let back = try await test.start(test.configuration(level: 2, address: address), disk: disk)
-            try await loop.until("it is known") { try await new.status.members.map(\.protocolLevel) == [2, 2] }
+            let back = try await test.start(test.configuration(level: 10, address: address), disk: disk)
+            try await loop.until("it is known") { try await new.status.members.map(\.protocolLevel) == [10, 10] }
             await back.shutdown()
             do {
                 let old = try await test.start(
-                    test.configuration(level: 1, address: address), disk: disk,
+                    test.configuration(level: 9, address: address), disk: disk,
                     onStop: { stopped.value.reason = $0 })
                 try await loop.until("the old program stops") { stopped.value.reason != nil }
                 await old.shutdown()
             } catch let error as NodeError {
                 stopped.value.reason = error
             }
-            guard case .protocolTooOld(known: 1, needed: 2) = stopped.value.reason else {
+            guard case .protocolTooOld(known: 9, needed: 10) = stopped.value.reason else {
                 return XCTFail("\(String(describing: stopped.value.reason))")
             }
             await new.shutdown()

@@ -18,7 +18,8 @@ final class RouterTests: XCTestCase {
         let leader: NodeID = 1
         var isLeader = false
         var leaderAddress: HostPort?
-        var protocolLevel = Version.protocolLevel
+        let clusterFloor: String? = nil
+        var groupFloor: String?
         let isRunning = true
         private(set) var answer: [UInt8] = []
         private(set) var trailers = Metadata()
@@ -42,6 +43,7 @@ final class RouterTests: XCTestCase {
                 call.fail(.notFound, "no queue")
             }
             router.serve { (call, _: PutRequest) in call.respond(PutResponse(revision: 1)) }
+            router.serve { (call, _: EndBackupRequest) in call.respond([]) }
             router.refuse("/other.Service/Method", with: GRPCStatus(.unimplemented, "not here"))
             router.open(access: try policy.map { AccessControl(.init(policy: try AccessPolicy(parsing: $0))) })
             listener = try environment.network.listen(on: address, accept: server.accept)
@@ -93,16 +95,17 @@ final class RouterTests: XCTestCase {
         XCTAssertEqual(follower.served, [])
     }
 
-    func test_levelNamespaceAndConversionKeepACallFromItsHandler() throws {
+    func test_theFloorAndTheNamespaceKeepACallFromItsHandler() throws {
         let member = try Member(try makeLoop())
         member.isLeader = true
         XCTAssertEqual(try member.describeQueue(namespace: "other").message, "Namespace other is not found.")
-        member.router.obstacleToRuns = { "converting" }
-        XCTAssertEqual(try member.describeQueue().message, "converting")
-        member.protocolLevel = 2
-        XCTAssertTrue(try member.describeQueue().message.hasPrefix("not before all nodes"))
+        member.groupFloor = "upgrade node 3"
+        for status in [try member.describeQueue(), try member.ask(PutRequest.methodPath)] {
+            XCTAssertEqual(status.code, .unavailable)
+            XCTAssertEqual(status.message, "upgrade node 3")
+        }
         XCTAssertEqual(member.served, [])
-        XCTAssertEqual(try member.ask(PutRequest.methodPath).code, .ok, "variables need neither")
+        XCTAssertEqual(try member.ask(EndBackupRequest.methodPath).code, .ok)
         XCTAssertEqual(try member.ask(PutRequest.methodPath, [0xFF]).code, .invalidArgument)
     }
 

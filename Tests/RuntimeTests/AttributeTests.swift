@@ -62,14 +62,4 @@ final class AttributeTests: XCTestCase {
         XCTAssertFalse(cluster.events(of: run).contains(.startChildWorkflowExecutionInitiated))
         XCTAssertFalse(cluster.events(of: run).contains(.upsertWorkflowSearchAttributes))
     }
-
-    func test_belowLevel10AttributesAndOptionsOfChildrenWait() throws {
-        let parent = Strict { try await $0.child(Strict.self, nil, id: "child", options: .init(timeout: .seconds(1))) }
-        for code in [stages, parent] {
-            let (cluster, run) = try TestCluster.running(code, level: 9, until: .seconds(5))
-            XCTAssertEqual(cluster.events(of: run), [.workflowExecutionStarted])
-            XCTAssertEqual(
-                cluster[1].troubles[0]?.message.hasSuffix("needs protocol level 10: upgrade all nodes"), true)
-        }
-    }
 }

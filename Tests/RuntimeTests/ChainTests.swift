@@ -127,6 +127,5 @@ final class ChainTests: XCTestCase {
         XCTAssertEqual(run.function?.records.map(\.kind), [.child])
         cluster.apply(end(run.id))
         XCTAssertEqual(run.state.status, .completed)
-        XCTAssertEqual([start, child, end(run.id)].compactMap(\.featureOfLevel7).count, 3)
     }
 }

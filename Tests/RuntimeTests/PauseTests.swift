@@ -192,21 +192,4 @@ final class PauseTests: XCTestCase {
         try cluster.answer(in: run, .complete, result: "7")
         XCTAssertEqual(try cluster.outcome(run), "completed 7")
     }
-
-    func test_belowLevel10AChoiceWaitsForTheUpgrade() throws {
-        let activity = Pausing { try await $0.activity("charge", on: "bank", 0, retry: .default) }
-        for code in [charge(), activity] {
-            let (cluster, run) = try TestCluster.running(code, level: 9, until: .seconds(10))
-            XCTAssertEqual(try cluster.run(run).records, [])
-            XCTAssertEqual(cluster[1].troubles[0]?.message.contains("needs protocol level 10"), true)
-            cluster.execute(.raiseLevel(.init(level: 10)))
-            cluster.run(until: .seconds(20))
-            XCTAssertNil(cluster[1].troubles[0])
-            let steps =
-                cluster.pausedSteps(run) + Array(try XCTUnwrap(cluster[1].machine.run(run.index)).activities.open)
-            XCTAssertEqual(steps.map(\.attributes.retryPolicy?.onMaxAttempts), [.pause])
-        }
-        let (cluster, run) = try TestCluster.running(Undecided(), level: 9)
-        XCTAssertEqual(try cluster.outcome(run), failure)
-    }
 }

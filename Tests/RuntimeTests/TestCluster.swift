@@ -74,7 +74,6 @@ final class TestCluster {
             propose(command, from: id, completion)
         }
         runtime.onMessage = { [unowned node] in node.messages.append("\($0): \($1)") }
-        runtime.hasLevel10 = { [unowned node] in node.machine.rules.pausesSteps }
         runtime.onTrouble = { [unowned node] in node.troubles[$1] = $2 }
         node.runtime = runtime
     }

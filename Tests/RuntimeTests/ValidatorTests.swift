@@ -55,12 +55,6 @@ final class ValidatorTests: XCTestCase {
         }
     }
 
-    func test_belowLevel10AValidatorWaits() throws {
-        let (cluster, run) = try TestCluster.running(account(), level: 9, until: .seconds(5))
-        XCTAssertEqual(cluster.events(of: run), [.workflowExecutionStarted])
-        XCTAssertEqual(cluster[1].troubles[0]?.message.hasSuffix("needs protocol level 10: upgrade all nodes"), true)
-    }
-
     func test_continueAsNewDoesNotOvertakeAnAnswer() throws {
         let code = Strict { [serve = account().code] context in
             async let _ = serve(context)

@@ -37,25 +37,17 @@ final class AdmissionTests: XCTestCase {
         return nil
     }
 
-    private func start(level: UInt32, byteCount: Int = 0) throws -> GRPCStatus? {
-        machine.protocolLevel = level
-        let node = try XCTUnwrap(machine.start()).get()
-        machine.pass { node.cluster.membership.protocolLevel == level }
+    private func start() throws -> GRPCStatus? {
+        _ = try XCTUnwrap(machine.start()).get()
         let request = Temporal.StartWorkflowExecutionRequest(
             workflowID: "w", workflowType: .init(name: "t"), taskQueue: .init(name: "q"),
-            input: byteCount > 0 ? Payload(data: [UInt8](repeating: 1, count: byteCount)).list : [], requestID: "r")
+            requestID: "r")
         return failure(Path.startWorkflowExecution, request.encoded())
-    }
-
-    func test_commandsStaySmallWhileAMemberMayBeOfAnOlderRelease() throws {
-        machine.limits.node.commandByteCountMax = 66 << 10
-        let status = try start(level: Version.rulesLevel - 1, byteCount: 70 << 10)
-        XCTAssertEqual(status?.message.hasPrefix("grpc: received message larger than max"), true, "\(status as Any)")
     }
 
     func test_aWaitBeyondTheLimitIsRefusedByItsNameAndOtherCallsContinue() throws {
         machine.limits.node.pendingResultCountMax = 3
-        XCTAssertNil(try start(level: Version.protocolLevel))
+        XCTAssertNil(try start())
         let execution = Temporal.WorkflowExecution(workflowID: "w")
         let wait = Temporal.GetWorkflowExecutionHistoryRequest(
             execution: execution, waitNewEvent: true, historyEventFilterType: .closeEvent

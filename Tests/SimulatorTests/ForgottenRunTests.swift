@@ -12,19 +12,8 @@ import XCTest
 @testable import RaftoralSimulator
 @testable import RaftoralWorkflows
 
-/// The same while a member runs release 0.2.0: entries find only the last two ended runs here.
-final class ForgottenRunAtLevel6Tests: ForgottenRunTests {
-    override var protocolLevel: UInt32 { 6 }
-
-    /// SwiftPM finds the inherited tests only of a class that has one of its own.
-    func test_entriesDoNotReadTheStore() {
-        letTimePass(.seconds(5))
-        XCTAssertEqual(machines[0].node?.workflows.engine.rules.readsStore, false)
-    }
-}
-
 /// Ended workflows that have left memory.
-class ForgottenRunTests: ClusterOfThree {
+final class ForgottenRunTests: ClusterOfThree {
     private typealias Path = TemporalWorkflowServicePath
 
     private lazy var caller = TestCaller(of: machines[0], network)
@@ -94,9 +83,6 @@ class ForgottenRunTests: ClusterOfThree {
     }
 
     func test_forgottenWorkflowsAreReadListedAndCountForTheirIDs() throws {
-        waitUntil("the cluster serves workers") {
-            (self.machines[0].node?.cluster.membership.protocolLevel ?? 0) >= Version.engineLevel
-        }
         try start("open")
         let first = try start("w0", requestID: "request")
         try terminate("w0")
@@ -160,9 +146,6 @@ class ForgottenRunTests: ClusterOfThree {
     /// The workflow `w` continues as new, gets signals, ends and is forgotten. Returns the id of its first run.
     /// - Parameter keepsLastRun: it continues once more, and that run is the next to be forgotten.
     private func forgetAChain(signalCount: Int = 1, keepsLastRun: Bool = false) throws -> String {
-        waitUntil("the cluster serves workers") {
-            (self.machines[0].node?.cluster.membership.protocolLevel ?? 0) >= Version.engineLevel
-        }
         let first = try start("w")
         try work(.continueAsNewWorkflowExecutionCommandAttributes(.init()))
         for _ in 0..<signalCount {
@@ -177,9 +160,6 @@ class ForgottenRunTests: ClusterOfThree {
         for id in keepsLastRun ? ["a"] : ["a", "b"] {
             try start(id)
             try terminate(id)
-        }
-        if protocolLevel == 6 {
-            XCTAssertEqual(machines[0].node?.workflows.engine.run(workflowID: "w") == nil, !keepsLastRun)
         }
         return first.runID
     }
@@ -219,7 +199,7 @@ class ForgottenRunTests: ClusterOfThree {
     }
 
     func test_aResetInPiecesSurvivesTheLossOfNodesBetweenThem() throws {
-        let first = try forgetAChain(signalCount: 100, keepsLastRun: protocolLevel > 6)
+        let first = try forgetAChain(signalCount: 100, keepsLastRun: true)
         let request = Temporal.ResetWorkflowExecutionRequest(
             workflowExecution: .init(workflowID: "w", runID: first), workflowTaskFinishEventID: 4)
         let leader = try leader()
@@ -238,7 +218,6 @@ class ForgottenRunTests: ClusterOfThree {
         for place in others {
             machines[place] = TestMachine(
                 disk: machines[place].disk, network: network, host: machines[place].loop.host)
-            machines[place].protocolLevel = protocolLevel
             _ = machines[place].start(peers: [proposer.address], untilItLeads: false)
         }
         waitUntil("all have applied the reset") { answer != nil && self.areEqual() }
@@ -270,7 +249,7 @@ class ForgottenRunTests: ClusterOfThree {
     }
 
     func test_piecesOfACancelledResetExpireInAnIdleCluster() throws {
-        let machine = try beginReset(of: forgetAChain(signalCount: 30, keepsLastRun: protocolLevel > 6))
+        let machine = try beginReset(of: forgetAChain(signalCount: 30, keepsLastRun: true))
         caller.end()
         waitUntil("they are dropped") { machine.resetPieces.all.isEmpty }
         XCTAssertEqual(events("w").last, .workflowExecutionTerminated)

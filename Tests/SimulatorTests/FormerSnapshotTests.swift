@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralMigrations
 import RaftoralRaft
 import RaftoralStorageTesting
 import XCTest

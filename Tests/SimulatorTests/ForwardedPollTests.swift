@@ -16,9 +16,6 @@ final class ForwardedPollTests: ClusterOfThree {
     func test_aPollDoesNotWaitForALeaderThatHasDied() throws {
         let former = try leader()
         let asked = try XCTUnwrap(machines.first { $0 !== former })
-        waitUntil("the cluster serves workers") {
-            (asked.node?.cluster.membership.protocolLevel ?? 0) >= Version.engineLevel
-        }
         let caller = TestCaller(of: asked, network)
         defer { caller.end() }
         let queue = Temporal.TaskQueue(name: "q", kind: .normal)

@@ -192,15 +192,3 @@ final class SwiftRepairTests: SwiftRepairCluster {
         XCTAssertEqual(calls, ["a": [2, 2], "b": [1, 1], "c": [2, 2], "d": [1, 1]])
     }
 }
-
-final class RepairsDuringUpgradeTests: SwiftRepairCluster {
-    override var protocolLevel: UInt32 { Version.correctionsLevel }
-
-    func test_aRepairWaitsForTheLevelThatKeepsItsKeys() throws {
-        try fail("order")
-        XCTAssertThrowsError(try call(RepairRunRequest(workflowID: "w", allowsRepeats: true))) {
-            XCTAssertEqual(($0 as? GRPCStatus)?.code, .unavailable)
-        }
-        try assertEnd(.failed)
-    }
-}

@@ -9,7 +9,7 @@ import XCTest
 @testable import RaftoralFeatures
 @testable import RaftoralWorkflows
 
-/// Calls of Raftoral's own API that find a Swift run just before it continues as new, and the protocol level that this needs.
+/// Calls of Raftoral's own API that find a Swift run just before it continues as new.
 final class SwiftChainTests: XCTestCase {
     private let call = TestCall()
 
@@ -67,33 +67,5 @@ final class SwiftChainTests: XCTestCase {
         let next = try overtake { $0.terminate(call, .init(workflowID: "w", runID: first)) }
         XCTAssertEqual(next.state.status, .terminated)
         XCTAssertEqual(codes, [.ok])
-    }
-
-    func test_aStartWaitsForTheLevelThatMakesItsKeysUnique() throws {
-        let (group, service) = try makeService()
-        group.engine.rules = Rules(level: 7)
-        service.start(call, .init(type: "t"))
-        XCTAssertEqual(group.proposalCount, 0)
-        group.apply(.raiseLevel(.init(level: Version.protocolLevel)))
-        group.clock.pass(.milliseconds(20))
-        group.commit()
-        XCTAssertEqual(codes, [.ok])
-    }
-
-    func test_nothingOfLevel7IsProposedBelowIt() throws {
-        let (group, service) = try makeService()
-        group.engine.rules = Rules(level: 0)
-        var outcomes: [ProposalOutcome] = []
-        func ask() {
-            service.start(call, .init(type: "t", options: RunOptions(delayMilliseconds: 1_000)))
-            service.workflows.ownership.runtime.propose(continuation) { outcomes.append($0) }
-        }
-        ask()
-        XCTAssertEqual(group.proposalCount, 0)
-        group.apply(.raiseLevel(.init(level: Version.protocolLevel)))
-        ask()
-        group.commit()
-        XCTAssertEqual(codes, [.unavailable, .ok])
-        XCTAssertEqual(outcomes, [.failed(.overloaded("continue-as-new needs protocol level 7")), .applied(.ended)])
     }
 }

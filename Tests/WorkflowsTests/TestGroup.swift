@@ -218,6 +218,8 @@ final class TestGroup: Group {
     private(set) var id: GroupID = 1
     let leadingSince: Nanoseconds = 0
     let protocolLevel = Version.protocolLevel
+    let awaitsUpgrade = false
+    let isBelowFloor = false
     let takesCommands = true
     let attempts: AttemptGate? = nil
     let storeByteCount: UInt64 = 0

@@ -18,15 +18,14 @@ import shard_routes
 from names import lower_camel
 from swift import HEADER
 
-Row = dict[str, str | int | bool]
+Row = dict[str, str | bool]
 
 # The columns of a row, and their labels in Swift's `Method`.
 COLUMNS = {
     "role": "role",
     "audit": "audit",
     "namespace": "namespace",
-    "level": "level",
-    "runs": "needsRuns",
+    "below_floor": "isServedBelowFloor",
     "group": "group",
     "node": "node",
     "unready": "whenUnready",
@@ -40,7 +39,7 @@ class TableError(Exception):
     pass
 
 
-def literal(value: str | int | bool) -> str:
+def literal(value: str | bool) -> str:
     if isinstance(value, str):
         return ".operator_" if value == "operator" else "." + lower_camel(value.replace(" ", "_"))
     return str(value).lower()

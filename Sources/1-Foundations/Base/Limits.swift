@@ -117,8 +117,7 @@ public struct NodeLimits: Sendable {
     public var pendingProposalCountMax = 65_536
     /// The size of these commands together.
     public var pendingProposalByteCountMax = 128 << 20
-    /// One command of Raftoral's own API, and any command below `Version.rulesLevel`: older nodes take no message above
-    /// `wire.messageByteCountMax`. See also `Limits.largeMessageByteCountMax`.
+    /// One command of Raftoral's own API. See also `Limits.largeMessageByteCountMax`.
     public var commandByteCountMax = 3 << 20
     /// The history that a reset reads from disk goes into the log in pieces of this size.
     public var resetPieceByteCount = 1 << 20

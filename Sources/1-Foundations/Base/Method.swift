@@ -78,10 +78,8 @@ package struct Method: Sendable {
     package let role: Role
     package let audit: Audit
     package let namespace: Scope
-    /// The lowest protocol level of the cluster at which the method is served.
-    package let level: UInt32
-    /// The method is not served while runs of release 0.1.0 are converted.
-    package let needsRuns: Bool
+    /// The method is also served below `Version.floorLevel`.
+    package let isServedBelowFloor: Bool
     package let group: Group
     package let node: Node
     package let whenUnready: Dismissal
@@ -94,8 +92,8 @@ package struct Method: Sendable {
     package let answeredTarget: String
 
     package init(
-        _ path: String, role: Role, audit: Audit = .none, namespace: Scope = .cluster, level: UInt32 = 0,
-        needsRuns: Bool = false, group: Group? = nil,
+        _ path: String, role: Role, audit: Audit = .none, namespace: Scope = .cluster,
+        isServedBelowFloor: Bool = false, group: Group? = nil,
         node: Node = .any, whenUnready: Dismissal = .stays, isExempt: Bool = false, size: Size = .normal,
         target: String = "",
         answeredTarget: String = ""
@@ -106,8 +104,7 @@ package struct Method: Sendable {
         self.target = target
         self.answeredTarget = answeredTarget
         self.namespace = namespace
-        self.level = level
-        self.needsRuns = needsRuns
+        self.isServedBelowFloor = isServedBelowFloor
         self.group = group ?? (namespace == .existing ? .namespace : .own)
         self.node = node
         self.whenUnready = whenUnready

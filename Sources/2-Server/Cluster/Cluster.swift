@@ -150,7 +150,6 @@ public final class Cluster {
     package var status: ClusterStatusResponse { operators.status }
     package var role: NodeRole { groups[0].role }
     package var unreadyReasons: [String] { readiness.reasons }
-    package var clockSkewMilliseconds: Int64 { node.clockSkewMilliseconds }
     package var isCatchingUp: Bool { readiness.isCatchingUp }
     package var diskProblem: String? { disk.problem(node.clock.now) }
 
@@ -164,10 +163,7 @@ public final class Cluster {
         try localGroup.store?.inspect(query)
     }
 
-    package func add(_ service: any GroupService) {
-        services.append(service)
-        readiness.services = services
-    }
+    package func add(_ service: any GroupService) { services.append(service) }
 
     /// From now on the listener accepts connections.
     package func admitClients() { ports.open(to: server) }
@@ -190,6 +186,7 @@ public final class Cluster {
             group.servesMember = { [unowned catchUps] in catchUps.serve($0, $1, after: $2) }
         }
         readiness.onChange = { [unowned health] in health.changed() }
+        readiness.onDismissal = { [weak self] in for service in self?.services ?? [] { service.endLongPolls() } }
         node.condition = { [weak self] in self.map { ($0.readiness.lastingReasons, $0.status.groups) } ?? ([], []) }
         watchLinks()
         registerServices()

@@ -34,8 +34,6 @@ package final class NodeContext {
     var proposalSequence: UInt64 = 0
     /// When the next tick is to compare the cluster with what it should be.
     var reconcileAt: Nanoseconds = 0
-    /// The last time of another group that this one could not reach at once.
-    var clockSkew: (milliseconds: Int64, reportedUntil: Nanoseconds) = (0, 0)
     var turn: (any TurnRequest)?
     var onFailure: (NodeError) -> Void = { _ in }
 
@@ -57,9 +55,6 @@ package final class NodeContext {
         log = RateLimitedLogger(logger, clock: clock, limits: limits.telemetry)
         random = SeededRandom(seed: environment.randomSeed)
     }
-
-    /// How far another group's clock was recently ahead of that of this node's group; 0 if no call had to wait for it.
-    package var clockSkewMilliseconds: Int64 { clock.now < clockSkew.reportedUntil ? clockSkew.milliseconds : 0 }
 
     /// A new connection that only this member serves. Close it after use.
     package func client(of member: NodeID, at address: HostPort) -> NodeClient {

@@ -23,6 +23,10 @@ public enum NodeError: Error, Sendable {
     /// Nothing was made of a backup.
     case cannotUseBackup(file: String, reason: String)
     case invalidLimits(LimitViolation)
+    /// The registry has two workflows that a node could not tell apart.
+    case conflictingWorkflows(String)
+    /// Any other refusal to start, with what to do about it.
+    case explained(String, remedies: [String])
     case invalidAddress(String)
     case removed(NodeID)
     /// A member has found that the data directory is a copy: another instance of the node runs (`originalRuns`), or the
@@ -34,13 +38,6 @@ public enum NodeError: Error, Sendable {
 }
 
 extension NodeError {
-    /// A refusal with remedies of its own. It is no new case, because programs switch over the released ones.
-    static func explained(_ problem: String, remedies: [String]) -> NodeError {
-        .joinRefused(reason: ([problem] + remedies).joined(separator: remedyMark))
-    }
-
-    private static let remedyMark = "\n  • "
-
     var firstLine: String { String(description.prefix { $0 != "\n" }) }
 
     /// What the data directory holds is not all that was written there, and can be fetched again under a new id.
@@ -72,7 +69,8 @@ extension NodeError: CustomStringConvertible {
               • Or choose another --node-id.
               • To restart the node that has this id, start it with its old --data-dir.
             """
-        case .joinRefused(let reason) where reason.contains(Self.remedyMark): reason
+        case .explained(let problem, let remedies): ([problem] + remedies).joined(separator: "\n  • ")
+        case .conflictingWorkflows(let conflict): conflict
         case .joinRefused(let reason):
             """
             The cluster did not let this node join: \(reason)

@@ -39,9 +39,10 @@ final class Readiness {
     private var unreadyTicks: UInt64 = 0
     private var lastReasons: [String] = []
 
-    var services: [any GroupService] = []
     /// The reasons have changed.
     var onChange: () -> Void = {}
+    /// The node is about to send its clients away.
+    var onDismissal: () -> Void = {}
 
     init(
         _ local: LocalGroup, groups: [RaftGroup], disk: DiskMonitor, reconciler: MembershipReconciler, router: Router,
@@ -83,7 +84,11 @@ final class Readiness {
         if router.isAmongGroups, !local.servesOwnGroup, !router.reachesOtherGroup {
             reasons.append("the node serves no workflow group, and reaches none")
         }
-        return reasons.isEmpty ? services.compactMap(\.unreadyReason) : reasons
+        // A group without a leader cannot rise, but the members that need an upgrade are worth naming in any case.
+        if let floor = reasons.isEmpty ? local.groupFloor : local.membership.upgradeAdvice(for: node.id) {
+            reasons.append(floor)
+        }
+        return reasons
     }
 
     var isReady: Bool { reasons.isEmpty }
@@ -99,7 +104,7 @@ final class Readiness {
         guard !servesOwn || local.membership.hasSeveralGroups else { return false }
         // A node that cannot write would forward by an ever older map.
         guard node.phase == .running, !reconciler.isRemoved, reconciler.replacements.awaitedPredecessor == nil,
-            diskProblem == nil, !fence.isStopped
+            diskProblem == nil, !fence.isStopped, !local.awaitsUpgrade
         else { return false }
         guard hasStarted(.membership), !servesOwn || hasStarted(local.id) else { return false }
         return obstacleToOwnGroup == nil && router.obstacleToForwarding == nil || router.reachesOtherGroup
@@ -214,7 +219,7 @@ final class Readiness {
         if !wasDismissing {
             node.log(.warning, "the node is not ready, and sends its clients away", ["reason": "\(text)"])
         }
-        if !wasDismissing { for service in services { service.endLongPolls() } }
+        if !wasDismissing { onDismissal() }
         let message = fence.isStopped ? text : "node \(node.id) cannot serve (\(text)): ask another node"
         server.dismissal = GRPCStatus(.unavailable, message)
     }

@@ -14,7 +14,7 @@ package struct NodeRoute: Hashable, CustomStringConvertible {
 
     package var description: String { member.map { "node \($0) through \(entry)" } ?? "\(entry)" }
 
-    /// The environment for a client of `entry`, whose calls take this route. A node of release 0.5.0 answers them itself.
+    /// The environment for a client of `entry`, whose calls take this route.
     package func applied(to environment: Environment) -> Environment {
         var routed = environment
         if let member { routed.credentials.append((name: "\(Method.memberHeader)", value: "\(member)")) }

@@ -50,9 +50,6 @@ package final class MemberRelay {
                 guard let answer = try? ForwardedAnswer(decoding: bytes) else {
                     return call.fail(.internalError, "the answer of node \(member) cannot be read")
                 }
-                guard answer.code != UInt32(GRPCCode.unimplemented.rawValue) else {
-                    return call.fail(.unavailable, "node \(member) runs an earlier release: give its address")
-                }
                 answer.give(to: call)
             case .failure(let status):
                 call.fail(status.code, "node \(ownID) has asked node \(member): \(status.message)")

@@ -3,7 +3,7 @@ import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralTransport
 
-// Calls that one node passes to another. With one group they go to the leader, in the form that release 0.3.0 knows.
+// Calls that one node passes to another. With one group they go to the leader, without a `CallRouting`.
 extension Router {
     func receive(_ call: any ServiceCall, forwarded: ForwardedCall) {
         if let relay = forwarded.routing?.relay, let groups {
@@ -30,7 +30,7 @@ extension Router {
 
     /// A lease must not wait for this node's disk. Among several groups, `RoutedCall` decides that.
     func forwardsHeartbeat(_ call: any ServiceCall) -> Bool {
-        group.isSlow && !isAmongGroups && !call.isForwarded && group.protocolLevel >= Version.applicationsLevel
+        group.isSlow && !isAmongGroups && !call.isForwarded
     }
 
     /// Has the leader answer the call. Tries again with the next leader, as long as the caller waits.
@@ -68,7 +68,7 @@ extension Router {
 
     /// Repeats a call that this node is still handling. The caller gets the leader's response if that comes first, but none of its errors.
     package func alsoAskLeader<Request: MethodRequest>(_ call: any ServiceCall, _ request: Request) {
-        guard group.isRunning, group.protocolLevel >= Version.applicationsLevel, let address = group.leaderAddress,
+        guard group.isRunning, let address = group.leaderAddress,
             let own = groups?.directory.ownGroup
         else { return }
         var routing = routing(toLeaderOf: .group(own), keepsTime: false)

@@ -11,8 +11,10 @@ package protocol RoutedGroup: AnyObject {
     var leader: NodeID { get }
     /// Nil: no other node is known to lead.
     var leaderAddress: HostPort? { get }
-    /// Of the cluster.
-    var protocolLevel: UInt32 { get }
+    /// Why the cluster is below `Version.floorLevel`; nil if it is not.
+    var clusterFloor: String? { get }
+    /// The same, or why this node's group is.
+    var groupFloor: String? { get }
     /// False once the node shuts down.
     var isRunning: Bool { get }
     /// Commits take unusually long here.
@@ -24,8 +26,8 @@ package protocol RoutedGroup: AnyObject {
 
 /// The one way into a node, for calls over gRPC and HTTP, calls that another node has forwarded, and calls within the process.
 ///
-/// A call passes these steps, as its row in proto/methods.toml says: role, request check and quota (only over the wire), lease, protocol
-/// level, namespace, forwarding to the leader, admission (only over the wire), handler. Among several groups, a
+/// A call passes these steps, as its row in proto/methods.toml says: role, request check and quota (only over the wire), lease, floor,
+/// namespace, forwarding to the leader, admission (only over the wire), handler. Among several groups, a
 /// `RoutedCall` takes it to its group after the request check, and the other steps happen there. Confined to the loop.
 package final class Router {
     package typealias RequestCheck = (UnsafeRawBufferPointer) -> RequestRefusal?
@@ -50,8 +52,6 @@ package final class Router {
     package var requestCheck: (_ path: String) -> RequestCheck? = { _ in nil }
     /// Rewrites a request whose texts cannot be decoded. Nil: there is nothing to rewrite.
     package var rewriteTexts: (_ path: String, _ request: [UInt8]) -> [UInt8]? = { _, _ in nil }
-    /// Why the methods that need runs cannot be served now.
-    package var obstacleToRuns: () -> String? = { nil }
     /// Hears of each caller that lacks the role for its call. Set it before `open`.
     package var onRefusal: (Caller, _ needed: Method.Role, GRPCStatus) -> Void = { _, _, _ in }
     /// Serves the paths of HTTP that stand for no method. False: the path is none of them.
@@ -355,8 +355,10 @@ package final class Router {
                 if !call.isCancelled { dispatch(call, request, route, byteCount: byteCount) }
             }
         }
-        if route.method.level > 0, group.protocolLevel < route.method.level {
-            return call.fail(.unavailable, "not before all nodes of the cluster run version \(Version.text) or later")
+        if !route.method.isServedBelowFloor, group.groupFloor != nil {
+            return holdBelowFloor(call, while: { [group] in group.groupFloor }) { [self] in
+                dispatch(call, request, route, byteCount: byteCount)
+            }
         }
         let namespace = request.requestedNamespace
         if route.method.namespace == .existing, !namespace.isEmpty, !hasNamespace(namespace) {
@@ -373,17 +375,25 @@ package final class Router {
         if route.method.node == .leader || route.isHeartbeat && forwardsHeartbeat(call), !group.isLeader {
             return forward(call, request, route)
         }
-        if route.method.needsRuns, obstacleToRuns() != nil {
-            let deadline = environment.clock.now + .milliseconds(limits.node.proposalTimeoutMilliseconds)
-            return call.hold(while: obstacleToRuns, until: deadline, environment.clock) { [self] in
-                dispatch(call, request, route, byteCount: byteCount)
-            }
-        }
         guard let kind = route.kind, let byteCount else { return route.handler(call, request) }
         let name = namespace.isEmpty ? defaultNamespace : namespace
         if admission.pass(kind, of: name, { route.handler(call, request) }) { return }
         // The lease, the leader or the namespace may be gone after the wait.
         admission.wait(call, kind, of: name, byteCount: byteCount) { [self] in dispatch(call, request, route) }
+    }
+
+    /// The level often rises within a moment: after a join, a restore, or the start of the last upgraded member. Otherwise the call
+    /// fails with the reason before its own deadline, and at once if the node already sends its clients away.
+    func holdBelowFloor(_ call: any ServiceCall, while floor: @escaping () -> String?, then body: @escaping () -> Void)
+    {
+        let now = environment.clock.now
+        let left = server.dismissal != nil ? 0 : call.deadline.map { ($0 - min($0, now)) / 4 * 3 } ?? .max
+        let deadline = now + min(left, .milliseconds(limits.node.proposalTimeoutMilliseconds))
+        call.hold(while: { [group] in group.isRunning ? floor() : nil }, until: deadline, environment.clock) {
+            [group] in
+            guard group.isRunning else { return call.fail(CommandError.shuttingDown) }
+            if !call.isCancelled { body() }
+        }
     }
 
     /// The cluster may have got further groups while the call has looked for its leader.

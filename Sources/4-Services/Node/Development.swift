@@ -33,8 +33,7 @@ extension Node {
     /// Waits until the node is ready, registers the namespaces and search attributes, and lets clients in.
     package func beginDevelopment() async throws(GRPCStatus) {
         await cluster.wait(until: .max) { [self] in
-            cluster.membership.members.count > 1
-                || unreadyReasons.isEmpty && cluster.membership.protocolLevel >= Version.protocolLevel
+            cluster.membership.members.count > 1 || unreadyReasons.isEmpty
         }
         guard cluster.node.phase == .running else { throw CommandError.shuttingDown.status }
         guard cluster.membership.members.count <= 1 else {

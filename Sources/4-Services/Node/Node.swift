@@ -1,8 +1,8 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralFeatures
-import RaftoralMigrations
 import RaftoralMessages
+import RaftoralMigrations
 import RaftoralRouter
 import RaftoralRuntime
 import RaftoralTelemetry
@@ -28,6 +28,7 @@ public final class Node {
         Schedules.self,
         Messaging.self,
         Objects.self,
+        ObjectEnabler.self,
         WorkflowPauses.self,
         WorkflowResets.self,
         WorkflowUpdates.self,
@@ -93,8 +94,7 @@ public final class Node {
         logger: RaftoralLogger,
         report: @escaping (StartEvent) -> Void, coldStores: [any ObjectStore] = [], wire: @escaping (Cluster) -> Void
     ) async throws(NodeError) -> Node {
-        // A new case of `NodeError` would break the switches of released programs.
-        if let conflict = registry.conflict { throw .invalidLimits(LimitViolation(description: conflict)) }
+        if let conflict = registry.conflict { throw .conflictingWorkflows(conflict) }
         let registry = registry.logging(to: logger)
         var first: Node?
         // The cluster keeps the closure below.
@@ -131,7 +131,10 @@ public final class Node {
     private static func machines(_ configuration: NodeConfiguration, report: @escaping @Sendable (String) -> Void)
         -> StateMachines
     {
-        EngineMachine.machines(features: features.compactMap { $0 as? any Feature.Type }, configuration, report: report)
+        var machines = EngineMachine.machines(
+            features: features.compactMap { $0 as? any Feature.Type }, configuration, report: report)
+        machines.formerSnapshots = SnapshotFile.self
+        return machines
     }
 
     /// Leaves in order: no new calls, leadership handed over, calls in flight finished, all within `grace`.

@@ -19,9 +19,6 @@ extension RunExecution {
     }
 
     func propose(encoded command: Command, at position: UInt32) {
-        if let feature = command.featureOfLevel10, !runtime.hasLevel10() {
-            return hold(command, for: feature, at: position)
-        }
         propose(command) { execution, result in
             if execution.isRecorded(position) {
                 execution.recordEvent(at: position)
@@ -52,24 +49,6 @@ extension RunExecution {
                 }
                 execution.propose(command, failures: failures + 1, settle)
             }
-        }
-    }
-
-    /// An older engine would ignore that part of the command.
-    private func hold(_ command: Command, for feature: String, at position: UInt32) {
-        let reason =
-            "\(feature), which needs protocol level \(Version.applicationsLevel): upgrade all nodes"
-        runtime.log(id, reason)
-        report(RunTrouble(message: reason), at: position)
-        proposeAfterUpgrade(command, at: position)
-    }
-
-    private func proposeAfterUpgrade(_ command: Command, at position: UInt32) {
-        retry(after: .seconds(1)) { execution in
-            if execution.isRecorded(position) { return }
-            guard execution.runtime.hasLevel10() else { return execution.proposeAfterUpgrade(command, at: position) }
-            execution.report(nil, at: position)
-            execution.propose(encoded: command, at: position)
         }
     }
 
@@ -120,21 +99,6 @@ extension RunExecution {
 }
 
 extension Command {
-    fileprivate var featureOfLevel10: String? {
-        let pause = OnMaxAttempts.pause.rawValue
-        return switch self {
-        case .checkpoint(let step) where step.exhaustion?.onMaxAttempts == pause:
-            "step \"\(step.key)\" chooses to pause"
-        case .checkpoint(let upsert) where !upsert.searchAttributes.isEmpty: "the run sets search attributes"
-        case .delegation(let step) where step.onMaxAttempts == pause && step.attemptCountMax > 0:
-            "step \"\(step.key)\" chooses to pause"
-        case .delegation(let child) where child.options != nil: "child \"\(child.key)\" has options"
-        case .signalWait(let wait) where wait.call?.traits.contains(.hasValidator) == true:
-            "update \"\(wait.key)\" has a validator"
-        default: nil
-        }
-    }
-
     /// The place in the run's history that the command would fill.
     fileprivate var recordedPosition: UInt32? {
         switch self {

@@ -97,7 +97,7 @@ final class RunExecution {
     var validators = UpdateValidators()
     /// The delays of sagas that wait for the end of what they have withdrawn.
     var withdrawalWaits: [WaitID] = []
-    /// What the cluster could not withdraw.
+    /// Waits that were cancelled before they were proposed, and so never end in the history.
     var irrevocablePositions: Set<UInt32> = []
     /// Of the values that the function has received, as they are stored.
     private(set) var deliveredByteCount = 0

@@ -56,7 +56,7 @@ public struct StartOptions: Sendable {
 }
 
 extension RunOptions {
-    /// Nil when all are defaults: such a start works at every protocol level.
+    /// Nil when all are defaults.
     /// `memo` and `searchAttributes` are those of the options, encoded.
     package init?(_ options: StartOptions, memo: [String: Payload], searchAttributes: [String: Payload]) {
         self.init(

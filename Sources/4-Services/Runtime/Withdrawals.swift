@@ -43,8 +43,6 @@ extension RunExecution {
             run: id, epoch: epoch, position: record.position, key: record.key, workflowID: isChild ? record.key : "",
             withdraws: true)
         propose(.delegation(withdrawal)) { execution, result in
-            // Below protocol level 9 the engine takes it for a repetition, and the work might never end.
-            if case .alreadyRecorded = result { execution.irrevocablePositions.insert(record.position) }
             execution.wakeWithdrawals()
             return execution.judge(result)
         }

@@ -76,8 +76,6 @@ public final class WorkflowRuntime {
     package var admitsAttempt: @Sendable () -> Bool = { true }
     /// No attempt begins while a split may be moving the run, because its next owner would repeat it.
     package var isFrozen: (RunID) -> Bool = { _ in false }
-    /// Whether the cluster has the protocol level at which steps can pause, children have options, and runs set attributes.
-    package var hasLevel10: () -> Bool = { true }
     package var choiceOfNamespace: (RunID) -> OnMaxAttempts? = { _ in nil }
     /// A run that has stopped this node is not executed again.
     package var isBarred: (WorkflowRun) -> Bool = { _ in false }

@@ -43,7 +43,7 @@ package final class LeaderJob {
 
     /// Asking notices the end of a term.
     package var leads: Bool {
-        let present = group.isLeader && group.node.phase != .stopped ? group.term : nil
+        let present = group.isInCharge && group.node.phase != .stopped ? group.term : nil
         if term != present { cancel() }
         term = present
         return present != nil

@@ -81,7 +81,6 @@ extension Group {
     }
 
     /// Precondition: no text of the command has a NUL.
-    /// - Parameter principal: below protocol level 8 `apply` ignores it, as the nodes of earlier releases do.
     package func propose(
         _ command: ExecutionCommand, offers: [TaskOffer] = [], in namespace: String = "", by principal: [UInt8] = [],
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
@@ -89,8 +88,7 @@ extension Group {
         let namespace = namespace == defaultNamespace ? "" : namespace
         let proposal = ProposedCommand(.execution(command, offers: offers, namespace: namespace, principal: principal))
         let payload = ProposedCommand.payload(command, offers: offers, in: namespace, by: principal)
-        let isLarge = payload.count > node.limits.node.commandByteCountMax && protocolLevel >= Version.rulesLevel
-        let byteCountMax = isLarge ? node.limits.largeMessageByteCountMax : node.limits.node.commandByteCountMax
+        let byteCountMax = max(node.limits.largeMessageByteCountMax, node.limits.node.commandByteCountMax)
         replicate(payload, proposal, byteCountMax: byteCountMax) { outcome in
             let result: Result<ExecutionResult, CommandError> = outcome.flatMap {
                 if let result = proposal.executionResult.take() { .success(result) } else { .failure(.unreadable) }

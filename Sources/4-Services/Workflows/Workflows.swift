@@ -84,7 +84,6 @@ package final class Workflows: GroupService {
             let checked = isResult ? Temporal.RespondActivityTaskCompletedRequest.methodPath : path
             return PublicCall.checks[checked].map { check in { check.refusal(of: $0) } }
         }
-        router.obstacleToRuns = { [self] in node.phase == .stopped ? nil : conversionObstacle }
         WorkflowService(workflows: self).register(on: router)
         VariableService(workflows: self).register(on: router)
         TemporalService(workflows: self).register(on: router)
@@ -175,7 +174,7 @@ package final class Workflows: GroupService {
         }
     }
 
-    package var followsTimeGap: Bool { engine.rules.remembersUpdates && timeGaps.follow(group) }
+    package var followsTimeGap: Bool { timeGaps.follow(group) }
 
     /// Gives `completion` nil when no leader answers within `node.surveyMilliseconds`.
     package func askForPollers(detailing namespace: String = "", completion: @escaping (GetPollersResponse?) -> Void) {
@@ -283,16 +282,6 @@ package final class Workflows: GroupService {
         dispatcher.batcher.flush()
         runs.waiters.failAll()
         for job in jobs { job.stop() }
-    }
-
-    package var unreadyReason: String? { conversionObstacle }
-
-    private var conversionObstacle: String? {
-        guard let former = engine.formerRuns else { return nil }
-        guard group.appliedIndex > 0 else { return "group \(group.id) has not caught up" }
-        return group.protocolLevel < Version.engineLevel
-            ? "the workflows of release 0.1.0 wait until no member runs that release: upgrade all nodes"
-            : "\(former.runCount) workflows of release 0.1.0 are being converted: try again in a moment"
     }
 
     package func collect(into exposition: inout Exposition) {

@@ -457,9 +457,10 @@ final class Simulation {
             // The operator corrects the flag.
             member.joinedGroup = .spare
         case .foreignCluster where options.plan?.has("takeAddress") == true: break
-        case .cannotRestore, .foreignCluster, .nodeIDExists, .invalidLimits, .invalidAddress:
+        case .cannotRestore, .foreignCluster, .nodeIDExists, .invalidLimits, .conflictingWorkflows, .invalidAddress:
             checker.fail("a node starts after a crash", "\(member.host): \(error.summary)")
-        case .protocolTooOld, .noPeersFound, .joinRefused, .cannotRepair, .cannotRecover, .cannotUseBackup, .cannotBind,
+        case .protocolTooOld, .noPeersFound, .joinRefused, .explained, .cannotRepair, .cannotRecover, .cannotUseBackup,
+            .cannotBind,
             .cannotBindAdmin,
             .cannotSecure, .nothingToDo, .removed, .stopped:
             break

@@ -431,7 +431,7 @@ const ProtobufCMessageDescriptor raftoral__sync_batch_part_response__descriptor 
   (ProtobufCMessageInit) raftoral__sync_batch_part_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_descriptors[13] =
 {
   {
     "namespace",
@@ -488,18 +488,6 @@ static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_
     PROTOBUF_C_TYPE_UINT32,
     0,   /* quantifier_offset */
     offsetof(Raftoral__ExamineRelativeRequest, level),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "allows_repeats",
-    6,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_BOOL,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__ExamineRelativeRequest, allows_repeats),
     NULL,
     NULL,
     0,             /* flags */
@@ -603,25 +591,25 @@ static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_
   },
 };
 static const unsigned raftoral__examine_relative_request__field_indices_by_name[] = {
-  5,   /* field[5] = allows_repeats */
-  7,   /* field[7] = decides_again */
-  11,   /* field[11] = filter */
+  6,   /* field[6] = decides_again */
+  10,   /* field[10] = filter */
   3,   /* field[3] = initiated_event_id */
-  9,   /* field[9] = is_for_copy */
-  13,   /* field[13] = is_for_restart */
+  8,   /* field[8] = is_for_copy */
+  12,   /* field[12] = is_for_restart */
   4,   /* field[4] = level */
   0,   /* field[0] = namespace */
-  12,   /* field[12] = only_compensates */
-  6,   /* field[6] = reset_request */
+  11,   /* field[11] = only_compensates */
+  5,   /* field[5] = reset_request */
   2,   /* field[2] = run */
-  8,   /* field[8] = steps */
-  10,   /* field[10] = title */
+  7,   /* field[7] = steps */
+  9,   /* field[9] = title */
   1,   /* field[1] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__examine_relative_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__examine_relative_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 7, 5 },
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raftoral__examine_relative_request__descriptor =
 {
@@ -631,10 +619,10 @@ const ProtobufCMessageDescriptor raftoral__examine_relative_request__descriptor 
   "Raftoral__ExamineRelativeRequest",
   "raftoral",
   sizeof(Raftoral__ExamineRelativeRequest),
-  14,
+  13,
   raftoral__examine_relative_request__field_descriptors,
   raftoral__examine_relative_request__field_indices_by_name,
-  1,  raftoral__examine_relative_request__number_ranges,
+  2,  raftoral__examine_relative_request__number_ranges,
   (ProtobufCMessageInit) raftoral__examine_relative_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -6085,96 +6085,6 @@ void   raftoral__table_checksum__free_unpacked
   assert(message->base.descriptor == &raftoral__table_checksum__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-void   raftoral__upgrade_request__init
-                     (Raftoral__UpgradeRequest         *message)
-{
-  static const Raftoral__UpgradeRequest init_value = RAFTORAL__UPGRADE_REQUEST__INIT;
-  *message = init_value;
-}
-size_t raftoral__upgrade_request__get_packed_size
-                     (const Raftoral__UpgradeRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__upgrade_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__upgrade_request__pack
-                     (const Raftoral__UpgradeRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__upgrade_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__upgrade_request__pack_to_buffer
-                     (const Raftoral__UpgradeRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__upgrade_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
-Raftoral__UpgradeRequest *
-       raftoral__upgrade_request__unpack
-                     (ProtobufCAllocator  *allocator,
-                      size_t               len,
-                      const uint8_t       *data)
-{
-  return (Raftoral__UpgradeRequest *)
-     protobuf_c_message_unpack (&raftoral__upgrade_request__descriptor,
-                                allocator, len, data);
-}
-void   raftoral__upgrade_request__free_unpacked
-                     (Raftoral__UpgradeRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__upgrade_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
-void   raftoral__upgrade_response__init
-                     (Raftoral__UpgradeResponse         *message)
-{
-  static const Raftoral__UpgradeResponse init_value = RAFTORAL__UPGRADE_RESPONSE__INIT;
-  *message = init_value;
-}
-size_t raftoral__upgrade_response__get_packed_size
-                     (const Raftoral__UpgradeResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__upgrade_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__upgrade_response__pack
-                     (const Raftoral__UpgradeResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__upgrade_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__upgrade_response__pack_to_buffer
-                     (const Raftoral__UpgradeResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__upgrade_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
-Raftoral__UpgradeResponse *
-       raftoral__upgrade_response__unpack
-                     (ProtobufCAllocator  *allocator,
-                      size_t               len,
-                      const uint8_t       *data)
-{
-  return (Raftoral__UpgradeResponse *)
-     protobuf_c_message_unpack (&raftoral__upgrade_response__descriptor,
-                                allocator, len, data);
-}
-void   raftoral__upgrade_response__free_unpacked
-                     (Raftoral__UpgradeResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__upgrade_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__join_request__init
                      (Raftoral__JoinRequest         *message)
 {
@@ -18358,62 +18268,6 @@ const ProtobufCMessageDescriptor raftoral__table_checksum__descriptor =
   (ProtobufCMessageInit) raftoral__table_checksum__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-#define raftoral__upgrade_request__field_descriptors NULL
-#define raftoral__upgrade_request__field_indices_by_name NULL
-#define raftoral__upgrade_request__number_ranges NULL
-const ProtobufCMessageDescriptor raftoral__upgrade_request__descriptor =
-{
-  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
-  "raftoral.UpgradeRequest",
-  "UpgradeRequest",
-  "Raftoral__UpgradeRequest",
-  "raftoral",
-  sizeof(Raftoral__UpgradeRequest),
-  0,
-  raftoral__upgrade_request__field_descriptors,
-  raftoral__upgrade_request__field_indices_by_name,
-  0,  raftoral__upgrade_request__number_ranges,
-  (ProtobufCMessageInit) raftoral__upgrade_request__init,
-  NULL,NULL,NULL    /* reserved[123] */
-};
-static const ProtobufCFieldDescriptor raftoral__upgrade_response__field_descriptors[1] =
-{
-  {
-    "left",
-    1,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_UINT64,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__UpgradeResponse, left),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-};
-static const unsigned raftoral__upgrade_response__field_indices_by_name[] = {
-  0,   /* field[0] = left */
-};
-static const ProtobufCIntRange raftoral__upgrade_response__number_ranges[1 + 1] =
-{
-  { 1, 0 },
-  { 0, 1 }
-};
-const ProtobufCMessageDescriptor raftoral__upgrade_response__descriptor =
-{
-  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
-  "raftoral.UpgradeResponse",
-  "UpgradeResponse",
-  "Raftoral__UpgradeResponse",
-  "raftoral",
-  sizeof(Raftoral__UpgradeResponse),
-  1,
-  raftoral__upgrade_response__field_descriptors,
-  raftoral__upgrade_response__field_indices_by_name,
-  1,  raftoral__upgrade_response__number_ranges,
-  (ProtobufCMessageInit) raftoral__upgrade_response__init,
-  NULL,NULL,NULL    /* reserved[123] */
-};
 static const ProtobufCFieldDescriptor raftoral__join_request__field_descriptors[11] =
 {
   {
@@ -21050,7 +20904,7 @@ void raftoral__variable_service__init (Raftoral__VariableService_Service *servic
                                      &raftoral__variable_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descriptors[15] =
+static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descriptors[14] =
 {
   { "Join", &raftoral__join_request__descriptor, &raftoral__join_response__descriptor },
   { "Status", &raftoral__cluster_status_request__descriptor, &raftoral__cluster_status_response__descriptor },
@@ -21062,7 +20916,6 @@ static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descrip
   { "GetBackupProgress", &raftoral__get_backup_progress_request__descriptor, &raftoral__get_backup_progress_response__descriptor },
   { "ReadBackup", &raftoral__read_backup_request__descriptor, &raftoral__read_backup_response__descriptor },
   { "EndBackup", &raftoral__end_backup_request__descriptor, &raftoral__end_backup_response__descriptor },
-  { "Upgrade", &raftoral__upgrade_request__descriptor, &raftoral__upgrade_response__descriptor },
   { "BeginVerify", &raftoral__begin_verify_request__descriptor, &raftoral__begin_verify_response__descriptor },
   { "GetChecksums", &raftoral__get_checksums_request__descriptor, &raftoral__get_checksums_response__descriptor },
   { "StopCluster", &raftoral__stop_cluster_request__descriptor, &raftoral__stop_cluster_response__descriptor },
@@ -21070,20 +20923,19 @@ static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descrip
 };
 const unsigned raftoral__cluster_service__method_indices_by_name[] = {
   6,        /* BeginBackup */
-  11,        /* BeginVerify */
-  14,        /* DemandImage */
+  10,        /* BeginVerify */
+  13,        /* DemandImage */
   9,        /* EndBackup */
   7,        /* GetBackupProgress */
-  12,        /* GetChecksums */
+  11,        /* GetChecksums */
   0,        /* Join */
   5,        /* PlanBackup */
   8,        /* ReadBackup */
   4,        /* ReadMembership */
   2,        /* Remove */
   1,        /* Status */
-  13,        /* StopCluster */
-  3,        /* TransferLeader */
-  10         /* Upgrade */
+  12,        /* StopCluster */
+  3         /* TransferLeader */
 };
 const ProtobufCServiceDescriptor raftoral__cluster_service__descriptor =
 {
@@ -21092,7 +20944,7 @@ const ProtobufCServiceDescriptor raftoral__cluster_service__descriptor =
   "ClusterService",
   "Raftoral__ClusterService",
   "raftoral",
-  15,
+  14,
   raftoral__cluster_service__method_descriptors,
   raftoral__cluster_service__method_indices_by_name
 };
@@ -21176,21 +21028,13 @@ void raftoral__cluster_service__end_backup(ProtobufCService *service,
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
   service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
-void raftoral__cluster_service__upgrade(ProtobufCService *service,
-                                        const Raftoral__UpgradeRequest *input,
-                                        Raftoral__UpgradeResponse_Closure closure,
-                                        void *closure_data)
-{
-  assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
 void raftoral__cluster_service__begin_verify(ProtobufCService *service,
                                              const Raftoral__BeginVerifyRequest *input,
                                              Raftoral__BeginVerifyResponse_Closure closure,
                                              void *closure_data)
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__get_checksums(ProtobufCService *service,
                                               const Raftoral__GetChecksumsRequest *input,
@@ -21198,7 +21042,7 @@ void raftoral__cluster_service__get_checksums(ProtobufCService *service,
                                               void *closure_data)
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__stop_cluster(ProtobufCService *service,
                                              const Raftoral__StopClusterRequest *input,
@@ -21206,7 +21050,7 @@ void raftoral__cluster_service__stop_cluster(ProtobufCService *service,
                                              void *closure_data)
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__demand_image(ProtobufCService *service,
                                              const Raftoral__DemandImageRequest *input,
@@ -21214,7 +21058,7 @@ void raftoral__cluster_service__demand_image(ProtobufCService *service,
                                              void *closure_data)
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
                                       Raftoral__ClusterService_ServiceDestroy destroy)

@@ -939,7 +939,7 @@ extension ExecutionCommand {
     public struct AdoptFunctions: Equatable, Sendable {
         /// At most.
         public var count: UInt32
-        /// From protocol level 7 on: release 0.2.0 drops them.
+        /// From protocol level 7 on.
         public var keepsTimeoutReasons: Bool
 
         public init(count: UInt32 = 0, keepsTimeoutReasons: Bool = false) {

@@ -240,8 +240,6 @@ package enum AllMessages {
         GetChecksumsResponse.self,
         RunChecksum.self,
         TableChecksum.self,
-        UpgradeRequest.self,
-        UpgradeResponse.self,
         JoinRequest.self,
         ClusterMember.self,
         JoinResponse.self,

@@ -1878,7 +1878,7 @@ public struct PlanBatchRepairResponse: WireMessage {
     public var repeatedSteps: [RepeatedStep]
     public var warnings: [String]
     public var changes: [RepairChange]
-    /// The cluster has obeyed `reset_to`. Below protocol level 10 it does not.
+    /// The cluster has obeyed `reset_to`.
     public var judgesResets: Bool
     /// For the runs together.
     public var advice: Optional<Advice>
@@ -1945,7 +1945,7 @@ public struct StartBatchRepairRequest: WireMessage {
     /// As in PlanRepairRequest, as is the next field.
     public var decidesAgain: Bool
     public var steps: [String]
-    /// Skips the runs whose advice is another one. From protocol level 10 on.
+    /// Skips the runs whose advice is another one.
     public var ifAdvised: Bool
 
     public init(namespace: String = "", query: String = "", allowsRepeats: Bool = false, jobID: String = "", reason: String = "", identity: String = "", runsPerSecond: Double = 0, decidesAgain: Bool = false, steps: [String] = [], ifAdvised: Bool = false) {
@@ -2616,7 +2616,7 @@ public struct NodeReport: WireMessage {
     public var lagEntryCount: UInt64
     public var diskProblem: String
     public var version: String
-    /// None: it does not answer, or runs release 0.2.0.
+    /// None: it does not answer in time.
     public var facts: Optional<NodeFacts>
     /// It runs with --non-voter.
     public var isNonVoter: Bool

@@ -15,7 +15,7 @@ public struct SyncBatchPartRequest: WireMessage {
     public var principal: [UInt8]
     /// Because another namespace may take the name.
     public var namespaceNumber: UInt32
-    /// The time at the home; 0: it runs release 0.4.0.
+    /// The time at the home.
     public var milliseconds: Int64
 
     public init(namespace: String = "", start: [UInt8] = [], principal: [UInt8] = [], namespaceNumber: UInt32 = 0, milliseconds: Int64 = 0) {
@@ -108,8 +108,6 @@ public struct ExamineRelativeRequest: WireMessage {
     /// Not 0: the relative is the parent, and this event has started the child.
     public var initiatedEventID: Int64
     public var level: UInt32
-    /// Only release 0.4.0 reads it. Later ones return the risks, and the caller decides.
-    public var allowsRepeats: Bool
     /// ResetWorkflowExecutionRequest with the reason, the identity and the request id.
     public var resetRequest: [UInt8]
     public var decidesAgain: Bool
@@ -125,13 +123,12 @@ public struct ExamineRelativeRequest: WireMessage {
     /// The answer has the risks of starting this child again.
     public var isForRestart: Bool
 
-    public init(namespace: String = "", workflowID: String = "", run: String = "", initiatedEventID: Int64 = 0, level: UInt32 = 0, allowsRepeats: Bool = false, resetRequest: [UInt8] = [], decidesAgain: Bool = false, steps: [String] = [], isForCopy: Bool = false, title: String = "", filter: String = "", onlyCompensates: Bool = false, isForRestart: Bool = false) {
+    public init(namespace: String = "", workflowID: String = "", run: String = "", initiatedEventID: Int64 = 0, level: UInt32 = 0, resetRequest: [UInt8] = [], decidesAgain: Bool = false, steps: [String] = [], isForCopy: Bool = false, title: String = "", filter: String = "", onlyCompensates: Bool = false, isForRestart: Bool = false) {
         self.namespace = namespace
         self.workflowID = workflowID
         self.run = run
         self.initiatedEventID = initiatedEventID
         self.level = level
-        self.allowsRepeats = allowsRepeats
         self.resetRequest = resetRequest
         self.decidesAgain = decidesAgain
         self.steps = steps
@@ -163,7 +160,6 @@ extension ExamineRelativeRequest: ProtobufMessage {
             run: try FieldReader.text(raw.pointee.run, "raftoral.ExamineRelativeRequest.run"),
             initiatedEventID: raw.pointee.initiated_event_id,
             level: raw.pointee.level,
-            allowsRepeats: raw.pointee.allows_repeats != 0,
             resetRequest: FieldReader.bytes(raw.pointee.reset_request),
             decidesAgain: raw.pointee.decides_again != 0,
             steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.ExamineRelativeRequest.steps") },
@@ -184,7 +180,6 @@ extension ExamineRelativeRequest: ProtobufMessage {
         for element in self.steps.reversed() { writer.text(9, element) }
         if self.decidesAgain { writer.varint(8, self.decidesAgain ? 1 : 0) }
         if !self.resetRequest.isEmpty { writer.bytes(7, self.resetRequest) }
-        if self.allowsRepeats { writer.varint(6, self.allowsRepeats ? 1 : 0) }
         if self.level != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.level)) }
         if self.initiatedEventID != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
         if !self.run.isEmpty { writer.text(3, self.run) }

@@ -855,7 +855,7 @@ public struct ForwardedCall: WireMessage {
     public var request: [UInt8]
     /// The same when the call is passed on again, to another leader.
     public var callID: String
-    /// Counts from 1 how often it has been passed on; 0 from nodes of 0.2.0.
+    /// Counts from 1 how often it has been passed on.
     public var copy: UInt32
     /// Absent: the call is for the leader of a cluster with one group.
     public var routing: Optional<CallRouting>
@@ -1177,7 +1177,7 @@ public struct ProbeGroupResponse: WireMessage {
     public var isFit: Bool
     /// The present time of its log; 0: unknown.
     public var logMilliseconds: Int64
-    /// Nodes of release 0.4.0 ignore `relay`, and answer for themselves.
+    /// The probe was passed on. Nodes of 0.6 ignore a relayed answer without it.
     public var isRelayed: Bool
 
     public init(clusterID: String = "", groupID: GroupID = 0, leaderNodeID: NodeID = 0, isFit: Bool = false, logMilliseconds: Int64 = 0, isRelayed: Bool = false) {
@@ -3833,7 +3833,7 @@ public struct GetWorkflowResultRequest: WireMessage {
     public var runID: Optional<RunID>
     /// Empty: default.
     public var namespace: String
-    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    /// Names the run instead of run_id.
     public var runUUID: String
 
     public init(workflowID: String = "", runID: RunID? = nil, namespace: String = "", runUUID: String = "") {
@@ -3925,7 +3925,7 @@ public struct DescribeWorkflowRequest: WireMessage {
     public var stale: Bool
     /// Empty: default.
     public var namespace: String
-    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    /// Names the run instead of run_id.
     public var runUUID: String
 
     public init(workflowID: String = "", runID: RunID? = nil, stale: Bool = false, namespace: String = "", runUUID: String = "") {
@@ -4403,7 +4403,7 @@ public struct TerminateWorkflowRequest: WireMessage {
     public var reason: String
     /// Empty: default.
     public var namespace: String
-    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    /// Names the run instead of run_id.
     public var runUUID: String
 
     public init(workflowID: String = "", runID: RunID? = nil, reason: String = "", namespace: String = "", runUUID: String = "") {
@@ -4496,7 +4496,7 @@ public struct DeleteWorkflowRequest: WireMessage {
     public var runID: Optional<RunID>
     /// Empty: default.
     public var namespace: String
-    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    /// Names the run instead of run_id.
     public var runUUID: String
 
     public init(workflowID: String = "", runID: RunID? = nil, namespace: String = "", runUUID: String = "") {
@@ -5180,7 +5180,7 @@ public struct SignalWorkflowRequest: WireMessage {
     public var requestID: String
     /// Empty: default.
     public var namespace: String
-    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    /// Names the run instead of run_id.
     public var runUUID: String
 
     public init(workflowID: String = "", runID: RunID? = nil, name: String = "", value: Payload? = nil, requestID: String = "", namespace: String = "", runUUID: String = "") {
@@ -5265,7 +5265,7 @@ public struct CancelWorkflowRequest: WireMessage {
     public var reason: String
     /// Empty: default.
     public var namespace: String
-    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    /// Names the run instead of run_id.
     public var runUUID: String
 
     public init(workflowID: String = "", runID: RunID? = nil, reason: String = "", namespace: String = "", runUUID: String = "") {
@@ -5345,7 +5345,7 @@ public struct GetWorkflowProgressRequest: WireMessage {
     public var afterLogIndex: LogIndex
     /// Empty: default.
     public var namespace: String
-    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    /// Names the run instead of run_id.
     public var runUUID: String
 
     public init(workflowID: String = "", runID: RunID? = nil, afterLogIndex: LogIndex = 0, namespace: String = "", runUUID: String = "") {
@@ -5449,7 +5449,7 @@ public struct QueryWorkflowRequest: WireMessage {
     public var name: String
     /// Empty: default.
     public var namespace: String
-    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    /// Names the run instead of run_id.
     public var runUUID: String
 
     public init(workflowID: String = "", runID: RunID? = nil, name: String = "", namespace: String = "", runUUID: String = "") {
@@ -5538,7 +5538,7 @@ public struct UpdateWorkflowRequest: WireMessage {
     public var requestID: String
     /// Empty: default.
     public var namespace: String
-    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    /// Names the run instead of run_id.
     public var runUUID: String
 
     public init(workflowID: String = "", runID: RunID? = nil, name: String = "", input: Payload? = nil, requestID: String = "", namespace: String = "", runUUID: String = "") {
@@ -6075,7 +6075,7 @@ public struct StopClusterResponse: WireMessage {
     /// Of the stop entry in the group; no later entry changes one of its workflows.
     public var index: LogIndex
     public var clusterID: String
-    /// False below protocol level 9.
+    /// False: the node has no archive.
     public var knowsLeases: Bool
     /// The nodes that may have a lease, and have not confirmed the stop. Before the stop: those of them that do not answer.
     public var unconfirmedNodeIDs: [NodeID]
@@ -6373,67 +6373,6 @@ extension TableChecksum: ProtobufMessage {
     public func write(to writer: inout FieldWriter) {
         if self.checksum != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.checksum)) }
         if !self.name.isEmpty { writer.text(1, self.name) }
-    }
-}
-
-/// Asks for one more step of the upgrade.
-public struct UpgradeRequest: WireMessage {
-    public init() {
-    }
-}
-
-extension UpgradeRequest: ProtobufMessage {
-    public typealias Raw = Raftoral__UpgradeRequest
-    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__upgrade_request__init(raw) }
-    public static var protobufName: StaticString { "raftoral.UpgradeRequest" }
-    public static func unpack(
-        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
-    ) -> UnsafeMutablePointer<Raw>? { raftoral__upgrade_request__unpack(allocator, bytes.count, bytes.baseAddress) }
-
-    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
-        self = try FieldReader.decode(bytes)
-    }
-    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
-
-    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init()
-    }
-
-    @_effects(releasenone)
-    public func write(to writer: inout FieldWriter) {
-    }
-}
-
-public struct UpgradeResponse: WireMessage {
-    /// Workflows that are in the earlier format yet.
-    public var left: UInt64
-
-    public init(left: UInt64 = 0) {
-        self.left = left
-    }
-}
-
-extension UpgradeResponse: ProtobufMessage {
-    public typealias Raw = Raftoral__UpgradeResponse
-    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__upgrade_response__init(raw) }
-    public static var protobufName: StaticString { "raftoral.UpgradeResponse" }
-    public static func unpack(
-        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
-    ) -> UnsafeMutablePointer<Raw>? { raftoral__upgrade_response__unpack(allocator, bytes.count, bytes.baseAddress) }
-
-    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
-        self = try FieldReader.decode(bytes)
-    }
-    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
-
-    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init(
-            left: raw.pointee.left)
-    }
-
-    @_effects(releasenone)
-    public func write(to writer: inout FieldWriter) {
-        if self.left != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.left)) }
     }
 }
 
@@ -7914,7 +7853,6 @@ public enum ClusterServicePath {
     public static let getBackupProgress = "/raftoral.ClusterService/GetBackupProgress"
     public static let readBackup = "/raftoral.ClusterService/ReadBackup"
     public static let endBackup = "/raftoral.ClusterService/EndBackup"
-    public static let upgrade = "/raftoral.ClusterService/Upgrade"
     public static let beginVerify = "/raftoral.ClusterService/BeginVerify"
     public static let getChecksums = "/raftoral.ClusterService/GetChecksums"
     public static let stopCluster = "/raftoral.ClusterService/StopCluster"
@@ -7969,11 +7907,6 @@ extension ReadBackupRequest: MethodRequest {
 extension EndBackupRequest: MethodRequest {
     package typealias Answer = EndBackupResponse
     package static var methodPath: String { ClusterServicePath.endBackup }
-}
-
-extension UpgradeRequest: MethodRequest {
-    package typealias Answer = UpgradeResponse
-    package static var methodPath: String { ClusterServicePath.upgrade }
 }
 
 extension BeginVerifyRequest: MethodRequest {

@@ -94,7 +94,7 @@ public struct DescribeStandbyResponse: WireMessage {
     public var keyIDs: [[UInt8]]
     /// The workflow group that it follows.
     public var groupID: GroupID
-    /// False for release 0.4.0.
+    /// Always true: commands of 0.6 ask for no proof without it.
     public var proves: Bool
     public var provenID: UInt64
     /// Of the proof that is under way.

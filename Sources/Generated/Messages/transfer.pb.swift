@@ -292,8 +292,7 @@ extension TransferredRun: ProtobufMessage {
     }
 }
 
-/// What decides how a run continues, and is neither in its history nor in its description. Only an export has it, and a cluster below
-/// protocol level 10 ignores it.
+/// What decides how a run continues, and is neither in its history nor in its description. Only an export has it.
 public struct UnrecordedState: WireMessage {
     /// Of a held run: when the hold began.
     public var heldMilliseconds: Int64
@@ -611,7 +610,6 @@ public struct ImportRecord: WireMessage {
     public var heldCount: Int64
     public var releasedCount: Int64
     public var notes: [ImportNote]
-    /// Absent below protocol level 9.
     public var gate: Optional<NamespaceGate>
 
     public init(id: String = "", namespace: String = "", source: String = "", query: String = "", phase: ImportPhase = .unspecified, epoch: Epoch = 0, closesNamespace: Bool = false, beganMilliseconds: Int64 = 0, sourceRetentionMilliseconds: Int64 = 0, deadlineMilliseconds: Int64 = 0, endedCount: Int64 = 0, heldCount: Int64 = 0, releasedCount: Int64 = 0, notes: [ImportNote] = [], gate: NamespaceGate? = nil) {

@@ -192,8 +192,7 @@ public final class GRPCChannel {
         // The right peer ends a stream once if the link is slow. A new connection would then only prolong the silence.
         let isRepeated = connection.failureTime.map { now - $0 < 5 * patience } ?? false
         connection.failureTime = now
-        // A stranger of release 0.4.0 may serve unary calls, but checks which node a stream is for.
-        let isSuspect = call is ClientStream ? status.code != .unavailable || isRepeated : !connection.hasServed
+        let isSuspect = !connection.hasServed && (!(call is ClientStream) || status.code != .unavailable || isRepeated)
         if isSuspect, now - connection.startTime >= patience {
             context.postpone { [weak self] in
                 guard let self, current === connection else { return }

@@ -15,7 +15,7 @@ package struct Receiver: Equatable {
 
     func add(to metadata: inout Metadata) { metadata.add("\(Self.header)", text) }
 
-    /// Clients and nodes of release 0.4.0 name no receiver.
+    /// Clients name no receiver.
     func isMeant(by metadata: CapturedMetadata) -> Bool {
         metadata.firstText(Self.header).map { $0 == text || $0 == clusterID } ?? true
     }

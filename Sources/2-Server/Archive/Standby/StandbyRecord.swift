@@ -6,7 +6,7 @@ import RaftoralStorage
 /// What a standby keeps in its `StandbyFile`. It stays after the promotion, so that both commands can be repeated.
 ///
 /// The content is three strings (token, address, cluster id), the group (varint), and the varint 0, or 1 and the header
-/// of a seal. After release 0.4.0, the header of the last link and the varint `isPromised` may follow.
+/// of a seal. The header of the last link and the varint `isPromised` may follow.
 ///
 /// A standby has `state/N.state`, and neither a log nor an `identity`, so nodes refuse its directory. After the fence
 /// it takes these steps, each of which it can repeat after a crash:

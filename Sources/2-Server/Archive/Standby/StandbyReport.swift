@@ -14,7 +14,6 @@ package struct StandbyReport: Equatable, Sendable {
     /// False if the process ends after the promotion.
     package var willServe = true
     /// As in `DescribeStandbyResponse`.
-    package var proves = true
     package var provenID: UInt64 = 0
     package var provenByteCount: UInt64 = 0
     package var nodeProblem: String?
@@ -38,7 +37,7 @@ package struct StandbyReport: Equatable, Sendable {
         return DescribeStandbyResponse(
             token: record.token, address: record.address, clusterID: record.clusterID, seal: seal.bytes, phase: phase,
             appliedIndex: index, imageByteCount: imageByteCount, problem: problem ?? "", willServe: willServe,
-            highestProposerNodeID: highestProposer, keyIDs: keyIDs, groupID: record.group, proves: proves,
+            highestProposerNodeID: highestProposer, keyIDs: keyIDs, groupID: record.group, proves: true,
             provenID: provenID, provenByteCount: provenByteCount, nodeProblem: nodeProblem ?? "",
             lacksArchive: lacksArchive, lastLink: link.bytes, isPromised: record.isPromised,
             appliedMilliseconds: milliseconds)
@@ -51,7 +50,7 @@ package struct StandbyReport: Equatable, Sendable {
         (phase, index, imageByteCount) = (message.phase, message.appliedIndex, message.imageByteCount)
         (willServe, highestProposer, keyIDs) = (message.willServe, message.highestProposerNodeID, message.keyIDs)
         problem = message.problem.isEmpty ? nil : message.problem
-        (proves, provenID, provenByteCount) = (message.proves, message.provenID, message.provenByteCount)
+        (provenID, provenByteCount) = (message.provenID, message.provenByteCount)
         nodeProblem = message.nodeProblem.isEmpty ? nil : message.nodeProblem
         (lacksArchive, record.isPromised, milliseconds) = (
             message.lacksArchive, message.isPromised, message.appliedMilliseconds

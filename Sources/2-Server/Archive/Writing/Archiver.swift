@@ -14,8 +14,6 @@ import RaftoralTelemetry
 package final class Archiver: GroupService {
     /// The status warns of an archive that is older than this. An idle cluster adds an entry every 10 s.
     private static let archiveWarningMilliseconds: UInt64 = 30_000
-    /// Older programs know neither the fence nor the retention of the log.
-    private static let protocolLevel: UInt32 = 8
 
     package let chain: ArchiveChain
     private let node: NodeContext
@@ -98,7 +96,7 @@ package final class Archiver: GroupService {
         lookForSeal()
         node.archive.isDamaged = group.isLeader && images.isDamaged
         if node.archive.index > 0, node.phase == .running { checks.tryKeys() }
-        guard group.isLeader, group.protocolLevel >= Self.protocolLevel else {
+        guard group.isLeader, !group.awaitsUpgrade else {
             for job in [logJob, imageJob, pruneJob, checks.proofJob] { job.error = nil }
             node.archive.failure = nil
             handover.follow()
@@ -136,9 +134,7 @@ package final class Archiver: GroupService {
 
     private var problems: [String] {
         guard log.successor == nil else { return [] }
-        guard group.protocolLevel >= Self.protocolLevel else {
-            return ["the archive begins when all nodes run this release: upgrade the others"]
-        }
+        guard !group.awaitsUpgrade else { return ["nothing is archived until all members are upgraded"] }
         var problems =
             [logJob, imageJob, pruneJob, checks.proofJob].compactMap(\.failure) + log.notices + checks.problems
         let age = node.archive.ageMilliseconds

@@ -183,7 +183,7 @@ final class LogWriter {
 
     private func remember(_ index: LogIndex) {
         let interval = source.memory.reachedIndex == 0 ? .seconds(5) : Self.endTrustTime
-        guard group.protocolLevel >= Version.guaranteesLevel, fence.stopIndex == nil,
+        guard fence.stopIndex == nil,
             notedAt.map({ node.clock.now >= $0 + interval }) ?? true
         else { return }
         notedAt = node.clock.now

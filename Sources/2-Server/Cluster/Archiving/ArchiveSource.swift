@@ -71,7 +71,6 @@ package final class ArchiveSource {
         return memory.place == locationChecksum ? memory : ArchiveMemory()
     }
 
-    /// Precondition: the cluster has protocol level 9.
     package func note(
         _ note: ArchiveMemory.Note, _ index: LogIndex = 0, completion: @escaping (CommandError?) -> Void = { _ in }
     ) {

@@ -29,10 +29,9 @@ final class StoreRepair {
         scrub = StoreScrub(node: node, store: store)
     }
 
-    /// The voters that may have an intact store. Programs of lower levels offer no image.
+    /// The voters that may have an intact store.
     private var sources: [NodeID] {
-        guard peers.membership.state.protocolLevel >= Version.correctionsLevel else { return [] }
-        return group.configuration.voters.filter { $0 != node.id && disk.peerConditions[$0] != .damaged }
+        group.configuration.voters.filter { $0 != node.id && disk.peerConditions[$0] != .damaged }
     }
 
     /// False: the error is no damage of this store, or nobody could repair it, and the node has to stop.

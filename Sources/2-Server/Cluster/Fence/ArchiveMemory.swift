@@ -1,6 +1,6 @@
 import RaftoralBase
 
-/// What a group remembers of its archive, from protocol level 9 on. By it a leader tells a vanished archive from a new one.
+/// What a group remembers of its archive. By it a leader tells a vanished archive from a new one.
 package struct ArchiveMemory: Equatable, Sendable {
     /// Stored: the numbers must not change.
     package enum Note: UInt8, Sendable {

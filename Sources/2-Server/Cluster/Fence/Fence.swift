@@ -77,8 +77,6 @@ package final class Fence: Lease {
     }
 
     var state: FenceState { group.machine.fence }
-    /// All members can apply a `FenceEntry`.
-    var isSupported: Bool { membership.state.protocolLevel >= Version.correctionsLevel }
 
     // MARK: - For the archive
 
@@ -192,9 +190,7 @@ package final class Fence: Lease {
         guard let bound = renewals.boundMilliseconds else { return problemWithoutBound }
         let start = "node \(node.id) has no lease, because"
         if group.leader == .none { return "\(start) group \(group.id) has no leader: start a majority of the nodes" }
-        guard isSupported else {
-            return "\(start) --archive-lag-max needs version \(Version.text) on all nodes: upgrade them first"
-        }
+        if let advice = membership.state.upgradeAdvice(for: node.id) { return advice }
         return
             "\(start) none of its renewals of the last \(bound) ms is archived (--archive-lag-max): 'raftoral status' "
             + "shows the archive's problem. To serve without the bound, restart the nodes without --archive-lag-max"

@@ -25,7 +25,7 @@ final class FenceKeeper {
 
     func tick() {
         let state = fence.state
-        guard node.configuration.archive != nil || !state.isEmpty, fence.isSupported, group.leader != .none,
+        guard node.configuration.archive != nil || !state.isEmpty, !group.awaitsUpgrade, group.leader != .none,
             state.stop == nil, node.clock.now >= retryAt
         else { return }
         if let successor = fence.successor { return proposeAlone(.stop(successor: successor)) }
@@ -102,7 +102,7 @@ final class FenceKeeper {
         let holders = fence.state.records.filter(fence.mayHaveLease).map(\.node)
         return StopClusterResponse(
             index: index, clusterID: node.clusterID,
-            knowsLeases: source != nil && group.protocolLevel >= Version.guaranteesLevel,
+            knowsLeases: source != nil,
             unconfirmedNodeIDs: open,
             confirmedNodeIDs: holders.filter { group.raft.members.contains($0) && !open.contains($0) },
             isStopped: fence.state.stop?.successor == "", timeMilliseconds: group.estimatedMilliseconds)

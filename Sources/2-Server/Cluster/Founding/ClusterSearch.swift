@@ -122,17 +122,10 @@ final class ClusterSearch {
         }
         let found = [DiscoveredPeer(member, askedAt: target)]
         do throws(NodeError) {
-            let status = try await starter.status(of: found, discovery, deadline: 0)
-            // Such a cluster replaces nobody by itself, so the former member leaves first, as in a repair.
-            if status.protocolLevel < MembershipMachine.successorLevel, !configuration.onlyJoins {
-                for former in status.members where former.address == address.description {
-                    try await starter.leave(former.nodeID, found, discovery, deadline: 0)
-                }
-            }
             return try await starter.askToJoin(found, address, as: nil, discovery, deadline: 0)
         } catch {
             switch error {
-            case .joinRefused(let reason), .cannotRepair(let reason):
+            case .joinRefused(let reason):
                 report("cluster \(member.clusterID) has not let this node join: \(reason)")
                 return nil
             default: throw error

@@ -21,7 +21,8 @@ struct PeerRound {
                 if peers.isEmpty { done(round) }
                 for peer in peers {
                     let client = discovery.client(peer, name: authorities[peer])
-                    meet(client, request) { result in
+                    client.call(RaftServicePath.meet, request, MeetResponse.self, timeout: Discovery.attemptTimeout) {
+                        result in
                         client.close()
                         round.add(result, of: peer)
                         if round.answers.count + round.failures.count == peers.count { done(round) }
@@ -38,20 +39,6 @@ struct PeerRound {
         case .failure(let status): failures.append("\(peer) (\(status.message.trimmingPrefix("\(peer): ")))")
         }
         failures = failures.ordered()
-    }
-
-    private static func meet(
-        _ client: NodeClient, _ request: MeetRequest, completion: @escaping (Result<MeetResponse, GRPCStatus>) -> Void
-    ) {
-        let timeout = Discovery.attemptTimeout
-        client.call(RaftServicePath.meet, request, MeetResponse.self, timeout: timeout) { result in
-            guard case .failure(let status) = result, status.code == .unimplemented else { return completion(result) }
-            // Release 0.3.0 lacks the call, and answers only as a member.
-            client.call(RaftServicePath.discover, DiscoveryRequest(), DiscoveryResponse.self, timeout: timeout) {
-                found in
-                completion(found.map { MeetResponse(node: Founder(), roster: Roster(), member: $0, hasElected: true) })
-            }
-        }
     }
 }
 

@@ -79,7 +79,7 @@ final class ClusterTime {
             _ = clock.lead(
                 at: node.clock.continuousNow, wall: node.clock.wallMilliseconds, newest: milliseconds,
                 voters: group.configuration.voters)
-        } else if group.machine.keepsTwoTimes {
+        } else if !group.machine.isBelowFloor {
             reached("the time of a log jumps ahead of its group's clock")
             logClock.raise(to: milliseconds, at: node.clock.now)
         }

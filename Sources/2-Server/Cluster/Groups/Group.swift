@@ -23,7 +23,11 @@ package protocol Group: AnyObject {
     var newestMilliseconds: Int64 { get }
     /// The highest level that all members of the cluster know.
     var protocolLevel: UInt32 { get }
-    /// False while a full disk or the fence keeps commands out.
+    /// That level is below `Version.floorLevel`, or this node does not know it yet. The group takes no command.
+    var awaitsUpgrade: Bool { get }
+    /// The cluster or this group is below `Version.floorLevel`. The group takes at most the commands that raise its level.
+    var isBelowFloor: Bool { get }
+    /// False while a full disk, the fence or the floor keeps commands out.
     var takesCommands: Bool { get }
     /// False on a spare node, on a new node of a split, and while a recovered state has namespaces that have moved.
     var servesOwnGroup: Bool { get }
@@ -73,6 +77,11 @@ package protocol Group: AnyObject {
         completion: @escaping (Result<Output, StorageError>) -> Void)
 }
 
+extension Group {
+    /// This node does the work of a leader: it fires timers, hands out tasks, sends messages and runs jobs. Below the floor none does.
+    package var isInCharge: Bool { isLeader && !isBelowFloor }
+}
+
 /// Acts on what a group's machine has applied. The cluster calls it on the loop.
 package protocol GroupService: AnyObject {
     /// The group may have applied entries, or have another leader.
@@ -92,8 +101,6 @@ package protocol GroupService: AnyObject {
     /// The node is about to send its clients away. SDKs take an error as final once a call has waited for long.
     func endLongPolls()
     func stop()
-    /// Why the node is not ready; nil when this service is.
-    var unreadyReason: String? { get }
     func collect(into exposition: inout Exposition)
 }
 
@@ -107,6 +114,5 @@ extension GroupService {
     package func drain() {}
     package func endLongPolls() {}
     package func stop() {}
-    package var unreadyReason: String? { nil }
     package func collect(into exposition: inout Exposition) {}
 }

@@ -36,7 +36,6 @@ final class KnownGroups: GroupDirectory {
             !peers.membership.isUndivided || local.id != .firstWorkflows || local.raft.machine.split != nil
         {
             router.isAmongGroups = true
-            local.timeWaits.reportProblems(of: local.id)
             local.node.problems.add("shards") { [weak self] in
                 self.flatMap { $0.isLeader ? $0.coverage.problems : nil } ?? []
             }
@@ -91,8 +90,7 @@ final class KnownGroups: GroupDirectory {
     }
 
     func follow(logMilliseconds other: Int64) {
-        guard isLeader, local.raft.machine.keepsTwoTimes,
-            other > local.logMilliseconds + ClusterTime.raiseMillisecondsMax
+        guard local.isInCharge, other > local.logMilliseconds + ClusterTime.raiseMillisecondsMax
         else { return }
         local.reach(other) { _ in }
     }

@@ -58,6 +58,7 @@ final class LocalGroup: Group, RoutedGroup {
     }
     var takesCommands: Bool {
         raft.damage == nil && servesOwnGroup && disk.fullDisk(of: raft) == nil && fence?.mayServe != false
+            && !isBelowFloor
     }
     var isSlow: Bool { raft.pace.widestSlack(at: node.clock.now) > 0 }
     var slack: Nanoseconds { raft.pace.slack(at: node.clock.now) }
@@ -122,7 +123,8 @@ final class LocalGroup: Group, RoutedGroup {
         }
     }
 
-    /// For the few entries that calls or other groups wait for. They need no lease, and neither load nor the disk's reserve stops them.
+    /// For the few entries that calls or other groups wait for. They need no lease, and neither load, the floor nor the disk's reserve
+    /// stops them.
     func proposeUrgently(_ payload: [UInt8], completion: @escaping CallerAnswer.Completion) {
         if node.phase == .stopped { return completion(.failure(.shuttingDown)) }
         if let error = sequenceRefusal { return completion(.failure(error)) }
@@ -171,6 +173,7 @@ final class LocalGroup: Group, RoutedGroup {
         // Appended, it could never be replicated, and nothing behind it either.
         if byteCount > byteCountMax { return .tooLarge(byteCount: byteCount, byteCountMax: byteCountMax) }
         if raft.damage != nil { return .notConfirmed(raft.damageReason) }
+        if let reason = floor(against: payload[...]) { return .notConfirmed(reason) }
         if let refusal = disk.refusal(ofByteCount: byteCount, in: raft), !disk.mayUseReserve(payload[...], in: raft) {
             return refusal
         }

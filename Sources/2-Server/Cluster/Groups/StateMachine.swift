@@ -31,8 +31,10 @@ package protocol StateMachine: AnyObject {
     var newestMilliseconds: Int64 { get }
     /// The same for `EntryTime.log`.
     var logMilliseconds: Int64 { get }
-    /// Whether the machine's protocol level allows entries whose two times differ.
-    var keepsTwoTimes: Bool { get }
+    /// The machine's protocol level is below `Version.floorLevel`.
+    var isBelowFloor: Bool { get }
+    /// Whether the command is one of those that bring the machine up to that level.
+    func leadsToFloor(_ payload: ArraySlice<UInt8>) -> Bool
     /// The time since which `span` milliseconds have elapsed. Jumps of the time do not count, because deletions go by it.
     func time(_ span: Int64, before now: Int64) -> Int64
     /// How far the sequences of a node's proposals may be ahead of one that is still to be recognised as a repetition.
@@ -82,6 +84,8 @@ package struct StateMachines {
     package let make: (GroupID) -> any StateMachine
     /// Ignores this node's limits, for a first state that several nodes must derive alike.
     package var makeWithDefaults: (GroupID) -> any StateMachine
+    /// Nil for machines whose state has never been in snapshot files.
+    package var formerSnapshots: (any FormerSnapshots.Type)?
 
     package init(schema: StateSchema, make: @escaping (GroupID) -> any StateMachine) {
         self.schema = schema
@@ -103,7 +107,8 @@ extension StateMachine {
     package func anticipate(_ proposal: AnyObject) {}
     package func didStore() {}
     package var logMilliseconds: Int64 { newestMilliseconds }
-    package var keepsTwoTimes: Bool { false }
+    package var isBelowFloor: Bool { false }
+    package func leadsToFloor(_ payload: ArraySlice<UInt8>) -> Bool { false }
     package func time(_ span: Int64, before now: Int64) -> Int64 { now - span }
     package var newestTime: EntryTime { EntryTime(workflows: newestMilliseconds, log: logMilliseconds) }
     package var isNearlyFull: Bool { false }

@@ -2,9 +2,6 @@ import RaftoralBase
 
 /// Lets work wait until its group has applied an entry that is as late as an entry of another group. Confined to the loop.
 final class TimeWaits {
-    /// The status reports a skew between the clocks of groups for this long after a call has met it.
-    static let skewMemoryMilliseconds: UInt64 = 60_000
-
     private struct Wait {
         let milliseconds: Int64
         let deadline: Nanoseconds
@@ -18,19 +15,6 @@ final class TimeWaits {
 
     init(node: NodeContext, time: ClusterTime) { (self.node, self.time) = (node, time) }
 
-    private lazy var weakTarget = WeakTarget(self)
-
-    /// Adds a skew to the node's problems. Below protocol level 9, calls wait for the clock.
-    func reportProblems(of group: GroupID) {
-        node.problems.add("clock") { [weak weakTarget] in
-            guard let skew = weakTarget?.object.node.clockSkewMilliseconds, skew > 0 else { return [] }
-            return [
-                "the clock of group \(group) is \(skew) ms behind that of another group, so calls between them wait or "
-                    + "fail: synchronize the clocks of all machines"
-            ]
-        }
-    }
-
     func add(_ milliseconds: Int64, in group: LocalGroup, completion: @escaping CallerAnswer.Completion) {
         guard node.phase != .stopped else { return completion(.failure(.shuttingDown)) }
         guard group.raft.machine.logMilliseconds < milliseconds else { return completion(.success(())) }
@@ -38,13 +22,9 @@ final class TimeWaits {
             let reason = "node \(node.id) has \(waits.count) calls of other groups waiting: try again later"
             return completion(.failure(.overloaded(reason)))
         }
-        let (now, present) = (node.clock.now, time.estimate(for: group.raft).log)
-        if !group.raft.machine.keepsTwoTimes, milliseconds > present + ClusterTime.raiseMillisecondsMax {
-            node.clockSkew = (milliseconds &- present, now + .milliseconds(Self.skewMemoryMilliseconds))
-        }
-        let deadline = now + .milliseconds(node.limits.node.proposalTimeoutMilliseconds)
+        let deadline = node.clock.now + .milliseconds(node.limits.node.proposalTimeoutMilliseconds)
         waits.append(Wait(milliseconds: milliseconds, deadline: deadline, completion: completion))
-        if milliseconds <= reach(of: group) { propose(in: group) }
+        propose(in: group)
     }
 
     /// Call it with each tick.
@@ -66,16 +46,10 @@ final class TimeWaits {
         for wait in all { wait.completion(.failure(.shuttingDown)) }
     }
 
-    /// The latest time that an entry can have now.
-    private func reach(of group: LocalGroup) -> Int64 {
-        if group.raft.machine.keepsTwoTimes { return ClusterClock.millisecondsMax }
-        return time.estimate(for: group.raft).log + (group.isLeader ? ClusterTime.raiseMillisecondsMax : 0)
-    }
-
     /// One entry serves all waits that are within reach.
     private func propose(in group: LocalGroup) {
         guard !isProposing else { return }
-        let end = reach(of: group)
+        let end = ClusterClock.millisecondsMax
         guard let latest = waits.lazy.map(\.milliseconds).filter({ $0 <= end }).max() else { return }
         time.raise(to: latest, for: group.raft)
         isProposing = true
@@ -87,10 +61,6 @@ final class TimeWaits {
     }
 
     private func delay(of group: LocalGroup) -> CommandError {
-        let skew = node.clockSkewMilliseconds
-        return .notConfirmed(
-            skew > 0
-                ? "the clock of group \(group.id) is \(skew) ms behind that of another group"
-                : "group \(group.id) commits no entries")
+        .notConfirmed(group.groupFloor ?? "group \(group.id) commits no entries")
     }
 }

@@ -17,8 +17,7 @@ struct ClusterService {
 
     /// The address and the request id of a joining node.
     static let textByteCountMax = 512
-    static let nonVoterRefusal = "--non-voter needs a release after 0.3.0 on all members: upgrade them first"
-    static let groupsRefusal = "spare nodes and groups need a release after 0.3.0 on all members: upgrade them first"
+    static let groupsRefusal = "non-voters, spare nodes and groups need an upgrade of all members: upgrade them first"
 
     func register(on router: Router) {
         survey.router = router
@@ -49,12 +48,10 @@ struct ClusterService {
         else {
             return call.fail(.invalidArgument, "address or request_id has more than \(Self.textByteCountMax) bytes")
         }
-        guard !request.isNonVoter || peers.membership.knowsSuccessors else {
-            return call.fail(.failedPrecondition, Self.nonVoterRefusal)
-        }
         guard call.accept(unless: Self.placementProblem(of: request)) else { return }
-        let knowsGroups = peers.membership.knowsGroups
-        guard knowsGroups || !request.isSpare && !request.refoundsGroup && request.groupID <= .firstWorkflows else {
+        let isPlain =
+            !request.isNonVoter && !request.isSpare && !request.refoundsGroup && request.groupID <= .firstWorkflows
+        guard isPlain || peers.membership.rules.hasGroups else {
             // A node that has just joined does not know the level yet.
             return call.fail(
                 peers.membership.state.members.isEmpty ? .unavailable : .failedPrecondition, Self.groupsRefusal)
@@ -64,8 +61,8 @@ struct ClusterService {
         let add = MembershipCommand.Add(
             address: address.description, nodeID: request.nodeID, requestID: requestID,
             aboveNodeID: request.highestKnownNodeID, protocolLevel: request.protocolLevel,
-            isNonVoter: request.isNonVoter, zone: knowsGroups ? request.zone : "", isSpare: request.isSpare,
-            groupID: knowsGroups ? request.groupID : 0)
+            isNonVoter: request.isNonVoter, zone: request.zone, isSpare: request.isSpare,
+            groupID: request.groupID)
         guard request.refoundsGroup else { return admit(.add(add), call) }
         let refounding = MembershipCommand.refoundGroup(.init(member: add, origin: request.origin))
         if peers.membership.hasJoined(requestID) { return admit(refounding, call) }

@@ -69,7 +69,7 @@ final class GroupListing {
             groupID: group.id, namespaces: group.raft.machine.ownedNamespaces, leaderNodeID: group.leader,
             status: cluster.status(of: group.raft), storedByteCount: cluster.disk.reserve.storeByteCount,
             entriesPerSecond: entriesPerSecond,
-            clockSkewMilliseconds: max(node.clockSkewMilliseconds, group.leadMilliseconds))
+            clockSkewMilliseconds: group.leadMilliseconds)
         let plan = state.plan(from: group.id)
         return DescribeGroupResponse(
             summary: summary, milliseconds: group.milliseconds, plannedGroupID: plan?.groupID ?? 0,
@@ -123,8 +123,6 @@ final class GroupListing {
             call.respond(ListGroupsResponse(groups: ids.map { Self.summary(of: $0, state, answers) }, members: members))
         }
         guard !members.isEmpty else { return call.fail(.unavailable, "node \(node.id) has not caught up yet") }
-        // The leader may run an earlier release.
-        guard cluster.peers.membership.knowsGroups else { return respond([group.id: .success(description)]) }
         let asked = ids.compactMap { id -> GroupID? in
             guard let record = state.record(of: id), !record.exists else { return id }
             return record.phase == .planned ? record.sourceGroupID : nil

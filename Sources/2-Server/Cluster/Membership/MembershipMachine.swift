@@ -26,10 +26,6 @@ final class MembershipMachine: StateMachine {
     static let highestAssignableID = NodeID(1 << 48)
     /// How far the highest id that a joining node knows may be above the highest assigned one, and still count.
     static let heardIDDistanceMax: UInt64 = 1024
-    /// From this protocol level on, members can have successors and be non-voters.
-    static let successorLevel: UInt32 = 8
-    /// From this protocol level on, there can be zones, spare nodes and several workflow groups.
-    static let groupsLevel: UInt32 = 8
 
     private(set) var state: MembershipState {
         didSet { (addresses, namespaces, isUndivided) = (FlatMap(), nil, state.isUndivided) }
@@ -72,12 +68,12 @@ final class MembershipMachine: StateMachine {
             }
             state.members[index].address = change.address
             if change.protocolLevel > 0 { state.members[index].protocolLevel = change.protocolLevel }
-            if knowsSuccessors { state.members[index].isNonVoter = change.isNonVoter }
-            if knowsGroups { state.members[index].givenZone = change.zone }
+            if rules.hasSuccessors { state.members[index].isNonVoter = change.isNonVoter }
+            if rules.hasGroups { state.members[index].givenZone = change.zone }
             if change.successorNodeID == state.members[index].successorNodeID { dropSuccessor(at: index) }
             raiseProtocolLevel()
             return .done
-        case _ where !knowsGroups: return .refused(ClusterService.groupsRefusal)
+        case _ where !rules.hasGroups: return .refused(ClusterService.groupsRefusal)
         case .addGroup(let add): return state.add(add)
         case .planSplit(let plan): return state.plan(plan)
         case .decideSplit(let decision): return state.decide(decision)
@@ -124,20 +120,21 @@ final class MembershipMachine: StateMachine {
         guard max(1, add.protocolLevel) >= state.protocolLevel else {
             return .protocolTooOld(needed: state.protocolLevel)
         }
-        if knowsGroups, let obstacle = state.obstacle(toJoining: add) { return .refused(obstacle) }
+        if rules.hasGroups, let obstacle = state.obstacle(toJoining: add) { return .refused(obstacle) }
         var id = add.nodeID == .none ? nextID(above: add.aboveNodeID) : add.nodeID
         if injectedBugs.contains(.reusesNodeIDs), let free = state.removedNodeIDs.popLast() { id = free }
         guard id <= Self.highestAssignableID else { return .idsExhausted }
         guard member(id) == nil, !state.removedNodeIDs.contains(id) else { return .idInUse(id) }
         state.highestNodeID = max(state.highestNodeID, id)
-        for index in state.members.indices where knowsSuccessors && state.members[index].address == add.address {
+        for index in state.members.indices where rules.hasSuccessors && state.members[index].address == add.address {
             state.members[index].successorNodeID = id
             let former = state.members[index].nodeID
             state.abortPlans(because: "node \(former) has lost its data") { $0.founders.contains(former) }
         }
         var record = MembershipRecord(
-            nodeID: id, address: add.address, requestID: add.requestID, isNonVoter: knowsSuccessors && add.isNonVoter)
-        if knowsGroups {
+            nodeID: id, address: add.address, requestID: add.requestID,
+            isNonVoter: rules.hasSuccessors && add.isNonVoter)
+        if rules.hasGroups {
             record.givenZone = add.zone
             record.group = state.group(ofJoiner: add)
             state.vacancies.removeAll { $0.address == add.address }
@@ -164,7 +161,7 @@ final class MembershipMachine: StateMachine {
         guard state.members.contains(where: { $0.nodeID != node && !$0.isNonVoter }) else { return .lastVoter }
         if let obstacle = state.obstacle(toRemoving: state.members[index]) { return .refused(obstacle) }
         let former = state.members.remove(at: index)
-        if keepsVacancy, knowsGroups { state.keepVacancy(of: former) }
+        if keepsVacancy, rules.hasGroups { state.keepVacancy(of: former) }
         state.abortPlans(because: "node \(node) was removed") { $0.founders.contains(node) }
         state.removedNodeIDs.append(node)
         state.removedNodeIDs = state.removedNodeIDs.ordered()
@@ -178,9 +175,7 @@ final class MembershipMachine: StateMachine {
         state.protocolLevel = max(state.protocolLevel, known)
     }
 
-    var knowsSuccessors: Bool { state.protocolLevel >= Self.successorLevel }
-
-    var knowsGroups: Bool { state.protocolLevel >= Self.groupsLevel }
+    var rules: ClusterRules { state.rules }
 
     /// The node's workflow group was refounded without it.
     func isExpelled(_ node: NodeID) -> Bool { state.expelledNodeIDs.contains(node) }

@@ -249,8 +249,8 @@ final class MembershipReconciler {
         guard let member = membership.member(node.id) else { return }
         let address = node.address.description
         let level = node.configuration.protocolLevel
-        let isNonVoter = node.configuration.isNonVoter && membership.knowsSuccessors
-        let zone = membership.knowsGroups ? node.configuration.zone ?? "" : ""
+        let isNonVoter = node.configuration.isNonVoter && membership.rules.hasSuccessors
+        let zone = membership.rules.hasGroups ? node.configuration.zone ?? "" : ""
         guard
             member.address != address || member.givenZone != zone || member.protocolLevel != level
                 || member.isNonVoter != isNonVoter

@@ -180,14 +180,13 @@ final class PeerAdmission {
         endProbe(of: peer, isAlive: false)
     }
 
-    /// Whether the node that opens a stream may do so without a handshake. One of an earlier version says nothing of its
-    /// instance.
+    /// Whether the node that opens a stream may do so without a handshake.
     private func admits(_ greeting: PeerHandshake) -> Bool {
         let peer = greeting.nodeID
         learnPresent(peer)
-        if let other = greeting.instance, peers.isMember(peer) || instances.known[peer] != nil {
+        if peers.isMember(peer) || instances.known[peer] != nil {
             let version = instances.version
-            guard instances.begin(other) else { return false }
+            guard let other = greeting.instance, instances.begin(other) else { return false }
             if instances.version != version { save(node.clock.now) }
         }
         present[peer] = greeting.instance
@@ -271,11 +270,7 @@ final class PeerAdmission {
             let member = listener.nodeID
             // Positions in a workflow group change all the time, and only its own members keep them.
             let version = groups[listener.group] == nil ? instances.sharedVersion : instances.version
-            guard reported[member] != version else { continue }
-            // A member of an earlier version would not understand it.
-            guard instances.known[member]?.incarnation ?? 0 > 0, let address = peers.address(of: member) else {
-                continue
-            }
+            guard reported[member] != version, let address = peers.address(of: member) else { continue }
             let message = bytes ?? record(for: audience).encoded()
             bytes = message
             reported[member] = version

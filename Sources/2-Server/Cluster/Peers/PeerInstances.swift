@@ -35,7 +35,6 @@ import RaftoralMessages
 ///   after which the node has acknowledged nothing.
 /// - A copy that starts while its original is unreachable replaces it, if it has everything that the members know of.
 ///   The original then ends.
-/// - Programs of earlier versions ignore the file and send no instance. They are always admitted.
 struct PeerInstances {
     /// Whether another instance of the node has a stream to this member.
     enum Contact {

@@ -250,10 +250,10 @@ package struct PeerHandshake {
     package var clusterID: String
     package var nodeID: NodeID
     package var address: HostPort
-    /// Without positions. Nil: a node of an earlier version, which says nothing of it.
+    /// Without positions. Nil: the caller is no node of a cluster, as with `ClusterTransport`.
     package var instance: NodeInstance?
 
-    /// Names the node that the stream is for. Release 0.3.0 does not send it.
+    /// Names the node that the stream is for.
     static let receiverKey = "raftoral-receiver"
     private static let clusterKey = "raftoral-cluster"
     private static let nodeKey = "raftoral-node"

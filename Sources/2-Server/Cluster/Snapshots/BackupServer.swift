@@ -82,7 +82,7 @@ final class BackupServer {
         if let refusal = obstacle(to: request.groupID) { return completion(.failure(refusal)) }
         (isMaking, progress) = (true, ImageProgress())
         if request.cutMilliseconds != 0 {
-            guard request.groupID != 0, group.protocolLevel >= MembershipMachine.groupsLevel else {
+            guard request.groupID != 0, group.membership.rules.hasGroups else {
                 return refuse(
                     GRPCStatus(
                         .invalidArgument, "cut_milliseconds needs group_id, and a cluster whose upgrade is finished"),

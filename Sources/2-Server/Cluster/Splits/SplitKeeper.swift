@@ -161,7 +161,7 @@ final class SplitKeeper {
     private func propose(_ command: MembershipCommand) -> Bool { propose(command.encoded(), to: membershipGroup) }
 
     private func propose(_ payload: @autoclosure () -> [UInt8], to target: LocalGroup) -> Bool {
-        guard node.clock.now >= proposeAt[target.id] ?? 0 else { return false }
+        guard !local.awaitsUpgrade, node.clock.now >= proposeAt[target.id] ?? 0 else { return false }
         proposeAt[target.id] = .max
         target.proposeUrgently(payload()) { [weak self, id = target.id] _ in
             guard let self else { return }

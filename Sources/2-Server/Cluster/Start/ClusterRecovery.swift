@@ -159,7 +159,7 @@ public final class ClusterRecovery {
         for group in identity.groups.ordered() {
             let (snapshot, stored) = try onStorage { () throws(StorageError) in
                 (
-                    try SnapshotFile.newest(of: group, in: dataDirectory.snapshotsPath, disk: disk),
+                    try machines.formerSnapshots?.newest(of: group, in: dataDirectory.snapshotsPath, disk: disk),
                     try StateStore.read(
                         group, directory: dataDirectory.statePath, schema: machines.schema, disk: disk,
                         limits: limits.state)

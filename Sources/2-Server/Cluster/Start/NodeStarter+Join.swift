@@ -74,23 +74,6 @@ extension NodeStarter {
         _ found: [DiscoveredPeer], _ advertised: HostPort, as id: NodeID?, _ discovery: Discovery,
         deadline: Nanoseconds
     ) async throws(NodeError) -> JoinResponse {
-        if configuration.avoidsFirstGroup {
-            // An older member would ignore the fields, and put this node into group 1. A member that has just joined knows no level.
-            var level = try await status(of: found, discovery, deadline: deadline).protocolLevel
-            while level == 0, environment.clock.now < deadline {
-                await discovery.pause(Discovery.firstBackoff)
-                level = try await status(of: found, discovery, deadline: deadline).protocolLevel
-            }
-            guard level >= MembershipMachine.groupsLevel else {
-                throw .joinRefused(reason: ClusterService.groupsRefusal)
-            }
-        }
-        // An older member would ignore the field, and make this node a voter.
-        if configuration.isNonVoter,
-            try await status(of: found, discovery, deadline: deadline).protocolLevel < MembershipMachine.successorLevel
-        {
-            throw .joinRefused(reason: ClusterService.nonVoterRefusal)
-        }
         // Kept before the first call: whoever asks again after a lost answer, or after a crash, is the same joiner.
         let token: String
         do { token = try dataDirectory.joinToken(or: makeToken()) } catch { throw .storage(error) }
@@ -105,15 +88,6 @@ extension NodeStarter {
             if status.code == .alreadyExists { return .nodeIDExists(request.nodeID, peer: target.description) }
             return .joinRefused(reason: status.message)
         }
-    }
-
-    func status(of found: [DiscoveredPeer], _ discovery: Discovery, deadline: Nanoseconds) async throws(NodeError)
-        -> ClusterStatusResponse
-    {
-        try await ask(
-            found, ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self, discovery,
-            deadline: deadline
-        ) { status, _ in .joinRefused(reason: status.message) }
     }
 
     /// Asks one peer after the other, as `joinTargets` has them, until one answers; what cannot pass by itself is reported by

@@ -38,7 +38,7 @@ extension NodeStarter {
         let (directory, disk) = (dataDirectory.snapshotsPath, environment.disk)
         let store = try onStorage { () throws(StorageError) in try openStore(of: group) }
         let snapshot = try onStorage { () throws(StorageError) in
-            try SnapshotFile.newest(of: group, in: directory, disk: disk)
+            try machines.formerSnapshots?.newest(of: group, in: directory, disk: disk)
         }
         var stored = try onStorage(store.load)
         guard let snapshot else { return stored }
@@ -48,7 +48,9 @@ extension NodeStarter {
             try onStorage { () throws(StorageError) in try store.begin(with: machine.firstBatch(head)) }
             stored = try onStorage(store.load)
         }
-        try onStorage { () throws(StorageError) in try SnapshotFile.removeAll(of: group, in: directory, disk: disk) }
+        try onStorage { () throws(StorageError) -> Void in
+            try machines.formerSnapshots?.removeAll(of: group, in: directory, disk: disk)
+        }
         return stored
     }
 

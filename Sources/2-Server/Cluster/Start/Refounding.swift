@@ -162,9 +162,9 @@ package final class Refounding {
                 refusal + (cluster.obstacle(toRefounding: group, from: names[0]) ?? "") + ".",
                 remedies: ["'raftoral group list' shows the groups of the cluster at --join."])
         }
-        guard replica.membership.protocolLevel >= MembershipMachine.groupsLevel else {
+        guard replica.membership.rules.hasGroups else {
             throw .explained(
-                refusal + "it is from before the upgrade to protocol level \(MembershipMachine.groupsLevel).",
+                refusal + "it has protocol level \(replica.membership.protocolLevel), which knows no groups.",
                 remedies: ["Use newer data, or make a new cluster of it without --join."])
         }
         guard let split = replica.split else { return origin }

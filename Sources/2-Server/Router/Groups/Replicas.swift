@@ -222,17 +222,17 @@ final class Replicas {
             guard path == replica.relayAddress else { return }
             replica.refusal =
                 if case .failure(let status) = result, status.cause == .refusal { status.message } else { nil }
-            guard let answer = answer(in: result, of: replica, isRelayed: path != nil) else { return didMiss(replica) }
+            guard let answer = answer(in: result, of: replica) else { return didMiss(replica) }
             didHear(replica, isFit: answer.isFit, leader: answer.leaderNodeID)
             if replica.group != directory.ownGroup { directory.follow(logMilliseconds: answer.logMilliseconds) }
         }
     }
 
-    private func answer(in result: Result<[UInt8], GRPCStatus>, of replica: Replica, isRelayed: Bool)
+    private func answer(in result: Result<[UInt8], GRPCStatus>, of replica: Replica)
         -> ProbeGroupResponse?
     {
         guard let bytes = try? result.get(), let answer = try? ProbeGroupResponse(decoding: bytes),
-            answer.clusterID == directory.clusterID, answer.groupID == replica.group, answer.isRelayed == isRelayed
+            answer.clusterID == directory.clusterID, answer.groupID == replica.group
         else { return nil }
         return answer
     }
@@ -267,7 +267,7 @@ final class Replicas {
             timeout: .milliseconds(Self.silenceMillisecondsMax)
         ) { [self] result in
             guard replica.scout.take() != nil else { return }
-            guard let answer = answer(in: result, of: replica, isRelayed: path != nil),
+            guard let answer = answer(in: result, of: replica),
                 path == nil || replica.health == .unreachable
             else { return scout.close() }
             if path != nil { reached("a node is reached through another one") }

@@ -99,17 +99,22 @@ extension Router {
             "raftoral_unrouted_calls", "Calls that wait for a group that serves them.", groups.waitingCount)
     }
 
-    /// - Parameter routing: nil to follow the method's row.
+    /// - Parameter given: nil to follow the method's row.
     /// - Parameter byteCount: nil for a call that needs neither quota nor admission.
     @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     func routeToGroup<Request>(
-        _ call: any ServiceCall, _ request: Request, _ route: Route<Request>, by routing: CallRouting? = nil,
+        _ call: any ServiceCall, _ request: Request, _ route: Route<Request>, by given: CallRouting? = nil,
         byteCount: Int? = nil
     ) {
         guard let groups else { invariantBroken("a node among groups has their directory") }
+        if !route.method.isServedBelowFloor, group.clusterFloor != nil {
+            return holdBelowFloor(call, while: { [group] in group.clusterFloor }) { [self] in
+                routeToGroup(call, request, route, by: given, byteCount: byteCount)
+            }
+        }
         let typed = TypedRequest(request, route)
-        let followsRow = routing == nil
-        var routing = routing ?? CallRouting(typed.target)
+        let followsRow = given == nil
+        var routing = given ?? CallRouting(typed.target)
         if followsRow, !routing.namespace.isEmpty, !route.shards.aim(&routing, for: request, self) {
             return typed.serveSpread(call)
         }

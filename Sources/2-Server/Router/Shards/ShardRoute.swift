@@ -35,9 +35,7 @@ package enum ShardRoute<Request: MethodRequest> {
         case .one(let key):
             switch key(request) {
             case .hash(let hash): routing.hash = hash
-            case .call(let hash, let plain) where router.group.protocolLevel >= Version.applicationsLevel:
-                (routing.hash, routing.plainHash) = (hash, plain)
-            case .call(_, let plain): routing.hash = plain
+            case .call(let hash, let plain): (routing.hash, routing.plainHash) = (hash, plain)
             case .unknown: routing.shardNeed = .nextRange
             }
         case .whenSpread:

@@ -114,31 +114,8 @@ struct ActivityControls: NamespaceService {
         workflows.read(execution, in: namespace, for: call) { run in
             let meant = run.activities.open.filter { isMeant($0.attributes) }
             guard !meant.isEmpty else { return call.fail(.notFound, "the workflow has no such open activity") }
-            let commands =
-                workflows.engine.rules.controlsActivitiesTogether
-                ? [command(run.execution, meant[0].id, meant.map(\.eventID))]
-                : meant.map { command(run.execution, $0.id, []) }
-            var (openCount, decisive): (Int, Outcome?) = (commands.count, nil)
-            for command in commands {
-                dispatcher.propose(command, in: namespace, by: call.principal) { outcome in
-                    if Self.weight(of: outcome) >= decisive.map(Self.weight) ?? 0 { decisive = outcome }
-                    openCount -= 1
-                    guard openCount == 0, let decisive else { return }
-                    if let response { return call.respond(to: decisive, with: response) }
-                    if call.succeeded(decisive) != nil { call.respond([]) }
-                }
-            }
-        }
-    }
-
-    private typealias Outcome = Result<ExecutionResult, CommandError>
-
-    /// A failure decides the answer. An activity that has ended meanwhile does so only if all have.
-    private static func weight(of outcome: Outcome) -> Int {
-        switch outcome {
-        case .success(.refused(.notFound)): 0
-        case .success(.refused), .success(.duplicate), .failure: 2
-        case .success: 1
+            let together = command(run.execution, meant[0].id, meant.map(\.eventID))
+            workflows.execute(together, in: namespace, for: call, response: response)
         }
     }
 }

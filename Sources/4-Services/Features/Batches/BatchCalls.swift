@@ -13,8 +13,6 @@ struct BatchCalls {
     /// The request that starts a batch job, with its list of workflows and its payloads.
     static let requestByteCountMax = 1 << 20
 
-    var selectedCountMax: Int { workflows.engine.rules.jobsFollowWorkflows ? BatchSelection.runCountMax : 0 }
-
     func register(on router: Router) {
         router.serve(startBatchOperation)
         router.serve(stopBatchOperation)
@@ -66,8 +64,6 @@ struct BatchCalls {
         if let namespace, workflows.engine[Batches.self]?.job(request.jobID, in: namespace.number) != nil {
             return propose(start, in: name, for: call)
         }
-        guard bound.confirmed.isEmpty || BoundFilter.isPossible(in: namespace?.range ?? .whole, workflows.engine.rules)
-        else { return call.fail(.invalidArgument, BoundFilter.levelProblem.message) }
         start.confirmed = bound.confirmed
         VisibilityCalls(workflows: workflows, kind: request.runKind).filter(ofJob: bound.query, in: name, for: call) {
             [start] _ in
@@ -89,7 +85,7 @@ struct BatchCalls {
         }
         let lists = VisibilityCalls(workflows: workflows, kind: request.runKind)
         guard let filter = lists.filter(request.visibilityQuery, call) else { return }
-        let countMax = selectedCountMax
+        let countMax = BatchSelection.runCountMax
         // The job is for the runs that exist now.
         lists.search(filter, in: name, for: call) {
             search, condition throws(StorageError) -> Result<ExecutionCommand.StartBatch, FilterProblem> in

@@ -19,14 +19,13 @@ struct BatchPlanner {
 
     let job: BatchJob
     let search: RunSearch
-    private let rules: Rules
     private let milliseconds: Int64?
     /// Those that the job's list names without a run.
     private let listedWorkflows: Set<UTF8Key>
 
     /// - Parameter milliseconds: the present time. Nil: the job has waited long enough for a first task.
-    init(_ job: BatchJob, _ search: RunSearch, _ rules: Rules, at milliseconds: Int64?) {
-        (self.job, self.search, self.rules, self.milliseconds) = (job, search, rules, milliseconds)
+    init(_ job: BatchJob, _ search: RunSearch, at milliseconds: Int64?) {
+        (self.job, self.search, self.milliseconds) = (job, search, milliseconds)
         listedWorkflows = Set(job.request.executions.filter(\.runID.isEmpty).map { UTF8Key($0.workflowID) })
     }
 
@@ -67,8 +66,8 @@ struct BatchPlanner {
         if type == .resetWorkflow { return try resets(of: run) }
         guard run.kind == .workflow, wasOpen(run) else { return [try step(for: run, as: .run)] }
         switch type {
-        case .deleteWorkflow where rules.jobsFollowWorkflows: return try deletions(of: run)
-        case .deleteWorkflow, .unpauseActivity, .resetActivity, .updateActivityOptions:
+        case .deleteWorkflow: return try deletions(of: run)
+        case .unpauseActivity, .resetActivity, .updateActivityOptions:
             let last = try newest(inChainOf: run) ?? run
             return [try step(for: last, as: last.isRunning ? .newest : .run)]
         default: return [try step(for: run, as: .chain)]
@@ -131,8 +130,7 @@ struct BatchPlanner {
     }
 
     private func step(for run: Execution, as target: BatchTarget) throws -> Step {
-        let known = target == .newest && !rules.jobsFollowWorkflows ? .run : target
-        return try job.request.operation?.step(for: run, as: known, of: job, reader) ?? Step()
+        try job.request.operation?.step(for: run, as: target, of: job, reader) ?? Step()
     }
 
     // MARK: - Reading

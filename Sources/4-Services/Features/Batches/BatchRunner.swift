@@ -230,11 +230,11 @@ private final class BatchRunner {
         if next == nil {
             own.request = job.request.narrowed(to: job.part, in: namespace, of: workflows.engine.namespaces)
         }
-        let (from, rules, count) = (next ?? own, workflows.engine.rules, min(count, window))
+        let (from, count) = (next ?? own, min(count, window))
         let isPatient = waitedMilliseconds(at: from.doneCount) < BatchPlanner.firstTaskMilliseconds
         let now = isPatient ? workflows.group.milliseconds : nil
         lists.search(filter, in: namespace, for: call) { search, condition throws(StorageError) in
-            try BatchPage(BatchPlanner(from, search, rules, at: now), count: count, condition)
+            try BatchPage(BatchPlanner(from, search, at: now), count: count, condition)
         } completion: { [self] page in
             guard !call.isCancelled else { return }
             (self.call, steps, hasReadAll) = (nil, ArraySlice(steps + page.steps), page.isLast)

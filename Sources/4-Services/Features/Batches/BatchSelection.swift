@@ -34,7 +34,6 @@ extension BatchSelection {
 
 extension ExecutionCommand.StartBatch {
     /// Counts the runs that the job is for, and selects the first ones. Returns why the job must not start.
-    /// - Parameter countMax: 0 below protocol level 8.
     @discardableResult
     mutating func select(_ filter: Condition, _ search: RunSearch, countMax: Int) throws(StorageError) -> FilterProblem?
     {

@@ -153,9 +153,9 @@ package final class Batches: Feature, JobKeeper {
                 number: engine.entryIndex, namespace: engine.scopeNumber, request: start.request,
                 fingerprint: start.fingerprint,
                 state: .running, startedMilliseconds: milliseconds, totalCount: start.totalCount,
-                position: start.position, selection: engine.rules.jobsFollowWorkflows ? start.selection : nil,
-                principal: engine.entryPrincipal, variant: engine.rules.hasRepairs ? start.variant : nil,
-                part: start.part, confirmed: engine.rules.keepsConfirmedRuns ? start.confirmed : []))
+                position: start.position, selection: start.selection,
+                principal: engine.entryPrincipal, variant: start.variant,
+                part: start.part, confirmed: start.confirmed))
         changed.insert(engine.entryIndex)
     }
 

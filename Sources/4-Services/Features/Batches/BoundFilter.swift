@@ -26,19 +26,10 @@ struct BoundFilter {
         else { return }
         query = String(decoding: bytes[...opening].dropLast(Self.keyword.utf8.count), as: UTF8.self)
         let parts = bytes[(opening + 1)...].dropLast().split(separator: UInt8(ascii: "."))
-        guard !parts.isEmpty else { throw Self.levelProblem }
         confirmed = parts.prefix(HashRange.shardCountMax).compactMap(Self.runs)
-        guard confirmed.count == parts.count else {
+        guard !parts.isEmpty, confirmed.count == parts.count else {
             throw .invalid("the text behind WITHIN is no selection of SelectBatchRuns: preview the job again")
         }
-    }
-
-    static let levelProblem = FilterProblem.unsupported(
-        "a job cannot be bound to its preview until all nodes are upgraded: finish the upgrade, or start the job with "
-            + "'raftoral batch start --yes' and without --expect")
-
-    static func isPossible(in range: HashRange, _ rules: Rules) -> Bool {
-        range.isWhole ? rules.jobsFollowWorkflows : rules.keepsConfirmedRuns
     }
 
     static func selection(of runs: ConfirmedRuns) -> String {
@@ -65,13 +56,12 @@ extension BatchCalls {
             return call.fail(.invalidArgument, "a batch job has no reach \(number)")
         }
         let lists = VisibilityCalls(workflows: workflows, kind: request.isOfActivities ? .activity : .workflow)
-        let (rules, countMax) = (workflows.engine.rules, selectedCountMax)
+        let countMax = BatchSelection.runCountMax
         lists.search(forJob: request.query, in: request.namespaceName, for: call) {
             search, filter throws(StorageError) -> Result<SelectBatchRunsResponse, FilterProblem> in
             let runs = try ConfirmedRuns(matching: request.reach.narrowing(filter), search, countMax: countMax)
             if let problem = runs.problem(with: filter, in: search.scope) { return .failure(problem) }
             var response = SelectBatchRunsResponse(count: UInt64(clamping: runs.totalCount))
-            guard BoundFilter.isPossible(in: search.scope.range, rules) else { return .success(response) }
             var hash = StableHash()
             hash.add(response.count)
             for run in runs.selection?.runs.ordered() ?? [] { hash.add(run.rawValue) }

@@ -74,10 +74,6 @@ package final class ColdStores: GroupService, ExportedRuns {
         guard let place = places.first(where: { cold.location.isEmpty || $0.uri == cold.location }) else {
             return call.fail(.invalidArgument, "history archival is not allowed there: " + lack(of: cold.location))
         }
-        guard machine.engine.rules.level >= Version.correctionsLevel else {
-            return call.fail(
-                .unavailable, "cold storage needs protocol level \(Version.correctionsLevel): finish the upgrade first")
-        }
         cold.location = place.uri
         let node = group.node
         func end(_ failure: String?) {

@@ -38,7 +38,7 @@ final class ColdWriter {
     }
 
     private var now: Nanoseconds { group.node.clock.now }
-    private var leads: Bool { group.node.phase == .running && group.isLeader && group.servesOwnGroup }
+    private var leads: Bool { group.node.phase == .running && group.isInCharge && group.servesOwnGroup }
 
     func failure(of number: Namespace.Number) -> String? {
         turns[number]?.failure ?? (failedCheck?.namespace == number ? failedCheck?.reason : nil)
@@ -75,7 +75,6 @@ final class ColdWriter {
     /// A folder on this node's own disk would get the only copy of the runs.
     private var mayBeUnshared: Bool {
         !isShared && !store.location.hasPrefix("s3://") && group.members.count > 1
-            && group.protocolLevel >= Version.guaranteesLevel
     }
 
     /// Each node leaves its id beside the marker, and looks for another one. It does so for every namespace, because a node that

@@ -22,7 +22,6 @@ extension Workflows {
         guard !poller.isSticky, dispatcher.isLeading,
             engine.namespaces[namespace]?.has(poller.key.name, type, in: version) != true
         else { return poll() }
-        guard hasDeployments(call) else { return }
         let join = JoinVersion(
             version: version.text, queue: VersionQueue(name: poller.key.name, type: type), identity: poller.identity)
         let proceed = { [self] in if !endsPoll(call, of: poller.workerKey, in: namespace) { poll() } }

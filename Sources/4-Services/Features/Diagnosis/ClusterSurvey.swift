@@ -9,7 +9,7 @@ import RaftoralTransport
 final class ClusterSurvey {
     struct Result {
         var status = ClusterStatusResponse()
-        /// Of the members that answer. That of an earlier release is empty.
+        /// Of the members that answer. That of a slow one is empty.
         var answers: [NodeID: GetNodeReportResponse] = [:]
         /// Why the survey has failed at the others.
         var failures: [NodeID: GRPCStatus] = [:]
@@ -74,8 +74,7 @@ final class ClusterSurvey {
             let isOnlySlow =
                 status.code == .deadlineExceeded
                 && silences.contains { (0..<Int64(clamping: node.limits.node.surveyMilliseconds) / 2).contains($0) }
-            // Release 0.2.0 does not know the call.
-            if isOnlySlow || status.code == .unimplemented {
+            if isOnlySlow {
                 result.answers[member] = GetNodeReportResponse()
             } else {
                 result.failures[member] = status
@@ -119,7 +118,7 @@ extension ClusterSurvey.Result {
         answers.values.flatMap { $0.facts?.problems ?? [] }.filter { $0.hasPrefix("this cluster has stopped ") }.min()
     }
 
-    /// - Parameter hasLeader: it has said who polls, which one of release 0.2.0 cannot.
+    /// - Parameter hasLeader: it has said who polls.
     func report(hasLeader: Bool, nowMilliseconds: Int64) -> ClusterReport {
         let group = status.groups.last
         let attendance = attendance

@@ -161,7 +161,7 @@ struct Explanation {
             return "\(type) waits for a signal or an update, but has reached the limit of \(group.cause) for one run."
         case .held: return ofHold.summary
         case .lost where group.cause == Wait.result:
-            // Release 0.5.0 has stored all activities in one group.
+            // Rows from below protocol level 10 have all activities in one group.
             let subject = group.activity.isEmpty ? "an activity" : "activity \(name)"
             return "The result of an attempt of \(subject) may be lost, because time has gone back since its start."
         case .lost where group.cause == Wait.parent:

@@ -96,7 +96,7 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
                 })
         }
         changeJournal(
-            by: .setGate(gate: gate, setsClasses: request.setsClasses && workflows.engine.rules.hasObjects), for: call)
+            by: .setGate(gate: gate, setsClasses: request.setsClasses), for: call)
     }
 
     private func changeJournal(by command: ExecutionCommand, for call: any ServiceCall) {
@@ -110,13 +110,12 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
     private func report(_ journal: ImportJournal, isChanged: Bool, to call: any ServiceCall) {
         journals.sum(journal, isChanged: isChanged, for: call) {
             var record = ImportRecord($0, in: namespace)
-            if workflows.engine.rules.namesMoves, case let gate = $0.gate ?? Gate() {
-                record.gate = NamespaceGate(
-                    revision: gate.revision, closure: Closure(rawValue: gate.state.rawValue), openTypes: gate.openTypes,
-                    closedClasses: gate.closedClasses.map {
-                        ClosedClass(name: $0.name, holder: $0.holder, revision: $0.revision)
-                    })
-            }
+            let gate = $0.gate ?? Gate()
+            record.gate = NamespaceGate(
+                revision: gate.revision, closure: Closure(rawValue: gate.state.rawValue), openTypes: gate.openTypes,
+                closedClasses: gate.closedClasses.map {
+                    ClosedClass(name: $0.name, holder: $0.holder, revision: $0.revision)
+                })
             call.respond(record)
         }
     }

@@ -22,9 +22,7 @@ struct RunReading: Sendable {
     init(_ runs: [TransferredRun], in namespace: String, importID: String, epoch: Epoch?, _ workflows: Workflows) {
         (self.runs, self.namespace, self.importID, self.epoch) = (runs, namespace, importID, epoch)
         limits = workflows.engine.namespaces.limits(of: namespace)
-        hasObjects =
-            workflows.engine.rules.hasObjects
-            && workflows.engine.namespaces[namespace]?.record.objectSupport != .disabled
+        hasObjects = workflows.engine.namespaces[namespace]?.record.objectSupport != .disabled
         callID = workflows.node.makeRequestID()
         pieceByteCount = workflows.pieceByteCount
         hasZone = workflows.zones.canLoad

@@ -28,9 +28,7 @@ package struct NamespaceCalls: FeatureCalls {
         return stores
     }
     private var rules: NamespaceRules {
-        NamespaceRules(
-            retentionMillisecondsMin: Int64(node.limits.workflow.retentionMillisecondsMin),
-            pausesSteps: workflows.engine.rules.pausesSteps)
+        NamespaceRules(retentionMillisecondsMin: Int64(node.limits.workflow.retentionMillisecondsMin))
     }
 
     package static func start(in workflows: Workflows, _ router: Router) {
@@ -132,7 +130,7 @@ package struct NamespaceCalls: FeatureCalls {
                 namespaceInfo: .init(name: record.name, state: .registered, description: note, id: id(of: record)),
                 config: .init())
         }
-        let (rules, limits) = (workflows.engine.rules, RunLimits(of: record))
+        let limits = RunLimits(of: record)
         let retention =
             record.retentionMilliseconds == 0 ? NamespaceRules.foreverMilliseconds : record.retentionMilliseconds
         return .init(
@@ -142,18 +140,12 @@ package struct NamespaceCalls: FeatureCalls {
                 ownerEmail: record.ownerEmail, data: record.data, id: id(of: record),
                 capabilities: .init(
                     eagerWorkflowStart: true, syncUpdate: true, asyncUpdate: true, workerHeartbeats: true,
-                    reportedProblemsSearchAttribute: rules.level >= Version.rulesLevel,
-                    workflowPause: rules.level >= Version.rulesLevel,
-                    standaloneActivities: rules.hasStandaloneActivities,
-                    workerPollCompleteOnShutdown: rules.level >= Version.rulesLevel,
-                    // Under a leader that gives no advice, workers would shrink to one poll and stay there.
-                    pollerAutoscaling: rules.level >= Version.correctionsLevel,
-                    standaloneNexusOperation: rules.hasNexus, workflowUpdateCallbacks: rules.hasNexus,
-                    pollerAutoscalingAutoEnroll: rules.level >= Version.correctionsLevel
-                        && node.configuration.enrollsWorkersInAutoscaling,
-                    standaloneActivityStartDelay: rules.hasStandaloneActivities,
-                    standaloneActivityBatchOperations: rules.hasStandaloneActivities,
-                    standaloneActivityOperatorCommands: rules.hasStandaloneActivities),
+                    reportedProblemsSearchAttribute: true, workflowPause: true, standaloneActivities: true,
+                    workerPollCompleteOnShutdown: true, pollerAutoscaling: true, standaloneNexusOperation: true,
+                    workflowUpdateCallbacks: true,
+                    pollerAutoscalingAutoEnroll: node.configuration.enrollsWorkersInAutoscaling,
+                    standaloneActivityStartDelay: true, standaloneActivityBatchOperations: true,
+                    standaloneActivityOperatorCommands: true),
                 limits: .init(
                     blobSizeLimitError: limits.payloadByteCount,
                     memoSizeLimitError: limits.cappedPayloadByteCount),

@@ -12,8 +12,6 @@ struct NamespaceRules {
     static let foreverMilliseconds: Int64 = 876_000 * 3_600_000
 
     let retentionMillisecondsMin: Int64
-    /// The protocol level of the cluster lets steps pause.
-    let pausesSteps: Bool
 
     /// Nil: the runs stay.
     static func milliseconds(_ retention: Temporal.Duration?) -> Int64? {
@@ -59,11 +57,8 @@ struct NamespaceRules {
     }
 
     private func problem(data: [String: String]) -> String? {
-        guard let word = data[namespaceOnMaxAttemptsKey] else { return nil }
-        guard let choice = OnMaxAttempts(rawValue: word) else {
-            return "\(namespaceOnMaxAttemptsKey) is '\(word.prefix(40))': give pause or fail"
-        }
-        return choice == .fail || pausesSteps ? nil : "steps can pause once all nodes run 0.6.0: finish the upgrade"
+        guard let word = data[namespaceOnMaxAttemptsKey], OnMaxAttempts(rawValue: word) == nil else { return nil }
+        return "\(namespaceOnMaxAttemptsKey) is '\(word.prefix(40))': give pause or fail"
     }
 
     /// Access files write `ROLE:NAMESPACE@Service` between spaces, and comments after `#`.

@@ -26,10 +26,8 @@ struct QuotaCalls {
         call.respond(
             GetWorkerLimitsResponse(
                 historyEvents: limits.eventCount, historyBytes: limits.historyByteCount,
-                payloadBytes: limits.payloadByteCount, takesStreams: workflows.engine.rules.hasStreams,
-                pausesSteps: workflows.engine.rules.pausesSteps, finishesSteps: workflows.engine.rules.finishesSteps,
-                hasObjects: workflows.engine.rules.hasObjects
-                    && workflows.engine.namespaces[request.namespaceName]?.hasObjects == true))
+                payloadBytes: limits.payloadByteCount, takesStreams: true, pausesSteps: true, finishesSteps: true,
+                hasObjects: workflows.engine.namespaces[request.namespaceName]?.hasObjects == true))
     }
 
     func getUsage(_ call: any ServiceCall, _ request: GetNamespaceUsageRequest) {

@@ -119,7 +119,7 @@ final class NexusDispatcher: EffectJob {
 
     private func follow() {
         // A recovered group may not have given up yet what a split has moved.
-        let leading = group.isLeader && group.servesOwnGroup ? group.term.rawValue : 0
+        let leading = group.isInCharge && group.servesOwnGroup ? group.term.rawValue : 0
         guard leading != term || endpointRevision != engine.endpoints.revision else { return }
         let (isSameTerm, wasLeading) = (leading == term, term > 0)
         (term, endpointRevision) = (leading, engine.endpoints.revision)
@@ -133,7 +133,7 @@ final class NexusDispatcher: EffectJob {
         guard !isSameTerm else { return }
         lanes = [:]
         if wasLeading { queues.stepDown() }
-        mustSearch = term > 0 && engine.rules.hasNexus
+        mustSearch = term > 0
         if mustSearch { search() }
     }
 

@@ -16,9 +16,6 @@ package final class Objects: Feature, RunIndex {
     package static func start(in workflows: Workflows, _ router: Router) {
         ObjectCalls(workflows: workflows).register(on: router)
         workflows.add(KeyGranter(workflows))
-        let enabler = ObjectEnabler(workflows)
-        router.serve(enabler.findIDs)
-        workflows.add(enabler)
     }
 
     package init(_ stored: StoredState?, in engine: ExecutionMachine) throws {

@@ -31,9 +31,6 @@ struct BatchRepairCalls {
     func planBatchRepair(_ call: any ServiceCall, _ request: PlanBatchRepairRequest) {
         let isKnown = request.resetTo.isEmpty || Self.resetTypes[request.resetTo] != nil
         guard call.accept(unless: isKnown ? request.options.problem : Self.unknownPoint) else { return }
-        guard request.resetTo.isEmpty || workflows.engine.rules.decidesAboutEndedRuns else {
-            return call.respond(PlanBatchRepairResponse())
-        }
         VisibilityCalls(workflows: workflows).search(forJob: request.query, in: request.namespaceName, for: call) {
             search, condition throws(StorageError) in
             try Self.preview(search, condition.withoutSuccessors, request)
@@ -94,11 +91,6 @@ struct BatchRepairCalls {
         let variant = BatchVariant(
             repairs: true, allowsRepeats: request.allowsRepeats, decidesAgain: request.decidesAgain,
             steps: request.steps, ifAdvised: request.ifAdvised)
-        guard !request.ifAdvised || workflows.engine.rules.decidesAboutEndedRuns else {
-            return call.fail(
-                .failedPrecondition,
-                "a job can follow the advice only once all nodes run this release: finish the upgrade")
-        }
         start(request, .resetOperation(.init(identity: request.identity)), variant, for: call)
     }
 

@@ -67,13 +67,12 @@ struct RepairCalls {
     }
 
     func planCopy(_ call: any ServiceCall, _ request: PlanCopyRequest) {
-        let dismisses = workflows.engine.rules.decidesAboutEndedRuns
         session(in: request.namespaceName, for: call).inquire { planner throws(StorageError) -> PlanCopyResponse? in
             guard let run = try planner.family.listedRun(request.run, of: request.workflowID) else { return nil }
             let keepsID = request.newWorkflowID.isEmpty || request.newWorkflowID.isExactly(run.request.workflowID)
             var plan = try planner.planCopy(run, keepsID: keepsID)
             plan.decide(allowsRepeats: request.allowsRepeats)
-            return PlanCopyResponse(plan: plan, shouldDismiss: dismisses && !keepsID && run.state.isUnresolved)
+            return PlanCopyResponse(plan: plan, shouldDismiss: !keepsID && run.state.isUnresolved)
         } completion: { answer in
             if let answer { call.respond(answer) } else { call.failForUnknownWorkflow(request.workflowID) }
         }

@@ -56,7 +56,10 @@ extension PlanRepairRequest: RepairChoices {}
 extension RepairRunRequest: RepairChoices {}
 extension PlanBatchRepairRequest: RepairChoices {}
 extension StartBatchRepairRequest: RepairChoices {}
-extension ExamineRelativeRequest: RepairChoices {}
+extension ExamineRelativeRequest: RepairChoices {
+    /// The answer has the risks, and the caller decides about them.
+    var allowsRepeats: Bool { false }
+}
 extension BatchVariant: RepairChoices {}
 
 extension BatchJob {

@@ -84,8 +84,6 @@ struct RepairSession {
         guard !question.filter.isEmpty else {
             return send(question, about: question.workflowID, completion: completion)
         }
-        // Older nodes know no filter.
-        guard workflows.engine.rules.decidesAboutEndedRuns else { return completion(.init(mayHaveReacted: true)) }
         call.onCancel = workflows.router?.callShards(of: namespace, keepsTime: true, timeout: timeout) { _ in
             question
         } completion: { result in

@@ -7,7 +7,7 @@ import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// A reset on its way into the log. The ended runs that have continued the one to reset may be any number, so what the reset needs of
-/// them travels with it, or ahead of it in pieces. Below protocol level 7 so do all runs that the engine has forgotten.
+/// them travels with it, or ahead of it in pieces.
 final class ResetProposal {
     private var reset: ExecutionCommand.Reset
     private let call: any ServiceCall
@@ -36,12 +36,8 @@ final class ResetProposal {
 
     /// Goes through the run, its open children, and the runs that have continued it as new. Then proposes.
     func begin() {
-        guard reset.repair == nil || workflows.engine.rules.resumesSteps else {
-            return call.fail(.unavailable, "repairs need protocol level \(Version.guaranteesLevel): finish the upgrade")
-        }
         workflows.runs.find(reset.request.workflowExecution, in: namespace, for: call) { [self] base in
             if let reason = base.obstacleToReset { return ExecutionRejection.precondition(reason).fail(call) }
-            guard workflows.engine.rules.readsStore else { return collect(base, isBase: true) }
             findChildren(of: base) { [self] in
                 guard base.continuedRunID != nil else { return completion(reset) }
                 reached("a reset's base has continued as new")
@@ -53,7 +49,6 @@ final class ResetProposal {
 
     /// The entry must not follow the chain of a child, which may have any length.
     private func findChildren(of base: Execution, completion: @escaping () -> Void) {
-        guard workflows.engine.rules.boundsEntries else { return completion() }
         workflows.runs.withHistory(of: base, for: call) { [self] in
             let children = base.reset.openChildren(before: reset.request.workflowTaskFinishEventID, reset.repair)
             guard !children.isEmpty else { return completion() }
@@ -97,9 +92,8 @@ final class ResetProposal {
         guard !call.isCancelled else { return }
         let id = former.request.workflowID
         guard let next = former.continuedRunID else { return propose(upTo: nil) }
-        guard workflows.engine.rules.resetsSkipDeletedRuns else { return collect(.init(workflowID: id, runID: next)) }
         workflows.runs.lookUp(.workflow(id: id, runID: next), in: namespace, for: call) { [self] run in
-            if let run { return collect(run, isBase: false) }
+            if let run { return collect(successor: run) }
             reached("a reset skips a deleted run of its chain")
             let (chains, state) = (chains(beside: former), former.state)
             workflows.runs.scan(for: call, of: former.namespace?.number) { database throws(StorageError) in
@@ -112,20 +106,20 @@ final class ResetProposal {
 
     private func collect(_ execution: Temporal.WorkflowExecution?) {
         guard !call.isCancelled else { return }
-        workflows.runs.find(execution, in: namespace, for: call) { [self] in collect($0, isBase: false) }
+        workflows.runs.find(execution, in: namespace, for: call) { [self] in collect(successor: $0) }
     }
 
-    private func collect(_ run: Execution, isBase: Bool) {
-        guard workflows.engine.rules.readsStore ? run.continuedRunID != nil : run.isForgotten else {
+    private func collect(successor run: Execution) {
+        guard run.continuedRunID != nil else {
             reset.nextRunID = run.state.runID
             return propose(upTo: run.execution)
         }
         reset.nextRunID = ""
-        workflows.runs.withHistory(of: run, for: call) { [self] in add(run, isBase: isBase) }
+        workflows.runs.withHistory(of: run, for: call) { [self] in add(run) }
     }
 
-    private func add(_ run: Execution, isBase: Bool) {
-        let forgotten = isBase ? ForgottenRun(base: run) : ForgottenRun(successor: run, for: reset.request)
+    private func add(_ run: Execution) {
+        let forgotten = ForgottenRun(successor: run, for: reset.request)
         reset.forgotten.append(forgotten)
         // The rest of its encoding takes less than 32 bytes.
         byteCount += forgotten.state.count + forgotten.history.count + 32
@@ -142,7 +136,7 @@ final class ResetProposal {
         _ = workflows.node.clock.schedule(after: 0) { [self] in collect(after: run) }
     }
 
-    /// - Parameter remembered: the next run of the chain. It may end, or be forgotten, while the pieces are on their way.
+    /// - Parameter remembered: the next run of the chain. It may end while the pieces are on their way.
     private func propose(upTo remembered: Temporal.WorkflowExecution?) {
         let bytes = ForgottenRuns(runs: reset.forgotten).encoded()
         guard bytes.count > workflows.pieceByteCount else { return completion(reset) }

@@ -14,8 +14,7 @@ package enum WorkflowResets: FeatureCalls {
                 call.accept(
                     unless: Validation.operations(
                         afterReset: asked.postResetOperations,
-                        workflows.engine.namespaces.limits(of: asked.namespaceName))),
-                asked.postResetOperations.isEmpty || workflows.hasDeployments(call)
+                        workflows.engine.namespaces.limits(of: asked.namespaceName)))
             else { return }
             var request = asked
             if request.requestID.isEmpty { request.requestID = workflows.node.makeRequestID() }

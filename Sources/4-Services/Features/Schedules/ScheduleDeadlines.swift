@@ -23,7 +23,7 @@ final class ScheduleDeadlines: TimedJob {
 
     func tick() {
         guard let workflows, let schedules, !schedules.deadlines.isEmpty,
-            workflows.group.takesCommands, workflows.obstacleToUniqueKeys == nil, let attempt = job.begin()
+            workflows.group.takesCommands, let attempt = job.begin()
         else { return }
         let now = workflows.group.milliseconds
         var (due, byteCount): ([Schedule], Int) = ([], 0)

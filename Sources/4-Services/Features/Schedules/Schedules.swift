@@ -132,7 +132,7 @@ package final class Schedules: Feature {
         assert(
             !rules.accountsForTimes || takenCount == after.accountedCount - before.accountedCount,
             "each time is started, skipped, missed, dropped or waiting")
-        // The rules of release 0.3.0 lose times without counting them.
+        // The rules of protocol level 7 lose times without counting them.
         self.takenCount &+= rules.accountsForTimes ? takenCount : after.accountedCount - before.accountedCount
         totals.started += after.actionCount - before.actionCount
         totals.skipped += after.skippedCount - before.skippedCount

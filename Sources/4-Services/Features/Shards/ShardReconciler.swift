@@ -6,7 +6,7 @@ import RaftoralWorkflows
 /// On the leader: compares what one group decides with its copies in the others, until they agree. So a change whose call has ended
 /// early arrives all the same, a new leader finishes the work of the old one, and a recovered group catches up.
 ///
-/// Each kind of state has its own call between the groups, as nodes of release 0.4.0 expect.
+/// Each kind of state has its own call between the groups.
 final class ShardReconciler: GroupService {
     enum Lane: Hashable {
         case settings, journals, batchParts
@@ -39,7 +39,7 @@ final class ShardReconciler: GroupService {
     init(_ workflows: Workflows) { (self.workflows, group) = (workflows, workflows.group) }
 
     func tick() {
-        guard group.isLeader, group.membership.hasSeveralGroups else { return }
+        guard group.isInCharge, group.membership.hasSeveralGroups else { return }
         let (now, namespaces) = (group.node.clock.now, workflows.engine.namespaces)
         let present = (namespaces.settingsChangeCount, namespaces.stubs.revision)
         guard now >= scanAt || revisions != present else { return }

@@ -30,7 +30,7 @@ extension VisibilityCalls {
 
     func addSearchAttributes(_ call: any ServiceCall, _ request: Temporal.AddSearchAttributesRequest) {
         let untyped = request.searchAttributes.filter { $0.value.name == nil }.keys.min()
-        // Programs for earlier releases register Temporal's predefined attributes, which does no harm.
+        // Registering one of Temporal's predefined attributes with its own type does no harm.
         let retyped = request.searchAttributes.filter { AttributeNames.system[$0.key] ?? $0.value != $0.value }.keys
             .min()
         let problem =

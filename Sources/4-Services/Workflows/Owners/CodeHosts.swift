@@ -26,18 +26,16 @@ package final class CodeHosts {
     private var catalog: CodeCatalog { machine.engine.catalog }
 
     /// Whether the other members know what this node has.
-    var isAnnounced: Bool { machine.engine.rules.hasCatalog && catalog.has(announcement) }
+    var isAnnounced: Bool { catalog.has(announcement) }
 
     /// A node that is alone has nobody to tell.
     func announce() {
-        guard machine.engine.rules.hasCatalog, !isAnnouncing, !isAnnounced, group.members.count > 1 else { return }
+        guard !isAnnouncing, !isAnnounced, group.members.count > 1 else { return }
         isAnnouncing = true
         group.propose(.announceCode(announcement)) { [self] _ in isAnnouncing = false }
     }
 
-    /// Below protocol level 10 that holds for all nodes.
     func has(_ type: String, version: UInt32, on node: NodeID) -> Bool {
-        guard machine.engine.rules.hasCatalog else { return true }
         if node == announcement.owner { return registry.contains(type, version: version) }
         return catalog.hosts(of: type, version: version)?.contains(node) == true
     }

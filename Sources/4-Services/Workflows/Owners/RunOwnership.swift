@@ -38,11 +38,6 @@ final class RunOwnership {
             stepExecutor: environment.stepExecutor, clock: environment.workflowClock ?? node.clock,
             random: SeededRandom(seed: node.random.next()), limits: node.limits.workflow
         ) { command, completion in
-            // The runtime proposes it again until the cluster is upgraded.
-            if !machine.engine.rules.readsStore, let feature = command.featureOfLevel7 {
-                node.log(.warning, "a run waits until all nodes are upgraded", ["needs": "\(feature)"])
-                return completion(.failed(.overloaded("\(feature) needs protocol level \(Version.rulesLevel)")))
-            }
             group.propose(command) { result in
                 switch result {
                 case .success(let answer): completion(.applied(answer))
@@ -59,7 +54,6 @@ final class RunOwnership {
         runtime.isFrozen = {
             machine.engine.split != nil && machine.engine.cache[$0.index]?.namespace?.isFrozen == true
         }
-        runtime.hasLevel10 = { machine.engine.rules.pausesSteps }
         runtime.choiceOfNamespace = { machine.engine.cache[$0.index]?.namespace?.record.onMaxAttempts }
         runtime.isBarred = quarantine.bars
         quarantine.onRelease = { [weak runtime] in runtime?.resumePassedOver() }
@@ -67,15 +61,11 @@ final class RunOwnership {
         runtime.onMisuse = log("a call of a workflow did nothing")
         runtime.parksOverEvents = node.configuration.injectedBugs.contains(.parksOverEvents)
         runtime.onPark = { id in
-            guard machine.engine.rules.readsStore, let run = machine.engine.run(id.index), run.swift.activeOwner != nil
-            else {
-                return
-            }
+            guard let run = machine.engine.run(id.index), run.swift.activeOwner != nil else { return }
             // Without it, the run is only executed once more after a restart.
             group.propose(.park(run: id.index, eventCount: run.history.count)) { _ in }
         }
         runtime.onTrouble = { run, position, reported in
-            guard machine.engine.rules.readsStore else { return }
             let trouble = reported.map {
                 Trouble(
                     count: Int32(clamping: $0.failureCount), isTimeout: $0.isOverdue, failureType: $0.errorType,

@@ -48,7 +48,7 @@ final class RunQuarantine {
             machine.engine.run(run.id.index)?.state.function?.resumedEpoch ?? 0 <= mark.epoch
         else { return release(mark) }
         // Until the stall outlasts a change of the owner, the mark has to.
-        if machine.engine.rules.resumesStalledRuns, StallCause(reason: run.stalled) == .fatal { return release(mark) }
+        if StallCause(reason: run.stalled) == .fatal { return release(mark) }
         guard run.stalled.isEmpty else { return }
         let reason = "\(StallCause.fatal.rawValue): \(mark.deed) on node \(group.node.id)"
         group.node.log(

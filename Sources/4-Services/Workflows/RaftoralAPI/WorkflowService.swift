@@ -76,12 +76,6 @@ package struct WorkflowService: NamespaceService {
                     + hosts.knownTypes)
         }
         if let options = request.options, !accept(options, call) { return }
-        guard workflows.obstacleToUniqueKeys == nil else {
-            let deadline = node.clock.now + .milliseconds(node.limits.node.proposalTimeoutMilliseconds)
-            return call.hold(while: { workflows.obstacleToUniqueKeys }, until: deadline, node.clock) {
-                self.start(call, request)
-            }
-        }
         let start = Command.Start(
             workflowID: workflows.workflowID(of: request),
             type: request.type,
@@ -122,13 +116,7 @@ package struct WorkflowService: NamespaceService {
 
     /// False: the call has failed.
     private func accept(_ options: RunOptions, _ call: any ServiceCall) -> Bool {
-        guard engine.rules.readsStore else {
-            call.fail(
-                .unavailable,
-                "a start has no options before all nodes of the cluster run version \(Version.text) or later")
-            return false
-        }
-        return accept([options.fairnessKey] + options.memo.keys + options.searchAttributes.keys, nil, call)
+        accept([options.fairnessKey] + options.memo.keys + options.searchAttributes.keys, nil, call)
     }
 
     // MARK: - Result and progress

@@ -39,7 +39,7 @@ final class RunDeadlines {
     func tellTime(now: Nanoseconds) {
         let pause =
             group.isBehindClocks ? .seconds(10) : Nanoseconds.milliseconds(UInt64(TimeJumps.idleMillisecondsMax))
-        guard now >= timeToldAt + pause, group.presence(machine.engine.rules) != nil else { return }
+        guard now >= timeToldAt + pause, group.isInCharge, group.presence != nil else { return }
         timeToldAt = now
         group.propose(.advance(announcesJump: group.isBehindClocks)) { _ in }
     }
@@ -47,7 +47,7 @@ final class RunDeadlines {
     /// Whether a heartbeat may be answered before it is stored. No entry ahead of it in the log must end its lease, because a worker
     /// begins a late task on that answer.
     func onlyRenewsLease(of token: TaskToken, in run: Execution) -> Bool {
-        guard let current = group.presence(machine.engine.rules) else { return false }
+        guard let current = group.presence else { return false }
         // The entries of former leaders may excuse nothing.
         let ledMilliseconds = Int64((group.node.clock.now - group.leadingSince) / 1_000_000)
         let inherited = Presence(untilMilliseconds: current.untilMilliseconds - ledMilliseconds)
@@ -58,10 +58,10 @@ final class RunDeadlines {
 
     func advanceDueRuns() {
         if !group.isLeader { proposedPresences.removeAll() }
-        guard inFlightCount == 0, group.isLeader else { return }
+        guard inFlightCount == 0, group.isInCharge else { return }
         let engine = machine.engine
         // No run has the index 0: the command only brings the time.
-        if let due = engine.housekeepingMilliseconds, due <= group.milliseconds { advance(0, afterLookingUp: nil) }
+        if let due = engine.housekeepingMilliseconds, due <= group.milliseconds { advance(0) }
         guard let next = engine.nextDeadlineMilliseconds else { return }
         let time = group.milliseconds
         guard next <= time else { return }
@@ -86,38 +86,26 @@ final class RunDeadlines {
             let messageCount =
                 engine.run(run).map { !$0.outbox.isPostponed && $0.outbox.awaitedRun == nil } == true
                 ? countMax / senderCount : 1
-            let ids = engine.run(run)?.outbox.messages.prefix(messageCount).map(engine.deliveries.idToLookUp) ?? []
-            // The store answers in order, but later than entries without a lookup are proposed.
-            for id in ids.isEmpty ? [nil] : ids.prefix(while: { ($0 == nil) == (ids[0] == nil) }) {
-                advance(run, afterLookingUp: id)
-            }
+            for _ in 0..<max(1, min(messageCount, engine.run(run)?.outbox.messages.count ?? 0)) { advance(run) }
         }
     }
 
-    private func advance(_ run: LogIndex, afterLookingUp workflowID: String?) {
+    private func advance(_ run: LogIndex) {
         inFlightCount += 1
-        let advance = { [self] (former: FormerRun?) in
-            let presence = group.presence(machine.engine.rules)
-            if let presence, group.takesCommands { proposedPresences.add(presence) }
-            dispatcher.propose(.advance(run: run, former: former, presence: presence)) { [self] result in
-                inFlightCount -= 1
-                if inFlightCount == 0, case .success = result { proposedPresences.removeAll() }
-                // The rest need not wait for the next tick.
-                if case .success(.done) = result { advanceDueRuns() }
-            }
-        }
-        guard let workflowID else { return advance(nil) }
-        runs.formerRun(workflowID) { [clock = group.node.clock] result in
-            if case .success(let former) = result { return advance(former) }
-            // The child waits for another lookup. The timers of its parent still have to fire.
-            _ = clock.schedule(after: .milliseconds(100)) { advance(nil) }
+        let presence = group.presence
+        if let presence, group.takesCommands { proposedPresences.add(presence) }
+        dispatcher.propose(.advance(run: run, presence: presence)) { [self] result in
+            inFlightCount -= 1
+            if inFlightCount == 0, case .success = result { proposedPresences.removeAll() }
+            // The rest need not wait for the next tick.
+            if case .success(.done) = result { advanceDueRuns() }
         }
     }
 }
 
 extension Group {
-    func presence(_ rules: Rules) -> Presence? {
-        guard rules.excusesAbsence, let spell else { return nil }
+    var presence: Presence? {
+        guard let spell else { return nil }
         return Presence(
             sinceMilliseconds: spell.sinceMilliseconds, untilMilliseconds: spell.untilMilliseconds,
             slackMilliseconds: Int64(spell.slack / 1_000_000))

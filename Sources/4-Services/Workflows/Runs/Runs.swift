@@ -112,20 +112,6 @@ package final class Runs {
         find(.workflow(id: execution?.workflowID ?? "", runID: execution?.runID ?? ""), in: namespace, for: call, body)
     }
 
-    /// Below protocol level 7: the last run of a workflow id, for an entry that cannot find it.
-    func formerRun(_ id: String, completion: @escaping (Result<FormerRun, GRPCStatus>) -> Void) {
-        lookUp(.workflow(id: id, runID: ""), in: "", while: { true }) { [group] result in
-            completion(
-                result.map { run in
-                    // One that has begun meanwhile is found by the entry itself, or makes it outdated.
-                    FormerRun(
-                        knownIndex: group.appliedIndex, run: run?.id.index ?? 0,
-                        status: run?.state.status ?? .unspecified,
-                        runID: run?.state.runID ?? "", requestID: run?.request.requestID ?? "", workflowID: id)
-                })
-        }
-    }
-
     // MARK: - Reading the store
 
     /// A read stays queued when its caller leaves, so the number of open calls does not bound the reads.

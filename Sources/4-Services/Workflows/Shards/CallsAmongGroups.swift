@@ -13,7 +13,7 @@ extension ShardKey {
         if let eviction = EvictionToken(bytes) {
             self = .hash(eviction.workflowHash)
         } else if let token = try? TaskToken(decoding: bytes) {
-            // The token of a query has no run, and those of release 0.2.0 have no hash.
+            // The token of a query has no run, and those from below protocol level 7 have no hash.
             self = token.run == 0 ? .hash(token.check) : token.workflowHash == 0 ? .unknown : .hash(token.workflowHash)
         } else {
             self = .hash(TemporalToken(bytes).map { StableHash.workflow($0.workflowID, in: namespace) } ?? 0)
@@ -34,7 +34,7 @@ extension Workflows {
 }
 
 extension TemporalService {
-    /// Another group has another run at the token's index. The tokens of release 0.2.0 have no hash, but name an open task.
+    /// Another group has another run at the token's index. Tokens from below protocol level 7 have no hash, but name an open task.
     func namespaceName(of run: Execution, _ token: TaskToken) -> String? {
         guard workflows.router?.isAmongGroups == true else { return run.namespaceName }
         let isMeant =

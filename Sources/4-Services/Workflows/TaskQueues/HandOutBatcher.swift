@@ -47,7 +47,7 @@ final class HandOutBatcher {
     /// - Parameter run: nil if it is not in memory.
     func propose(_ offer: TaskOffer, of run: Execution?, completion: @escaping Completion) {
         // A refusal has to come at once, so that the queue does not try its other polls too.
-        guard machine.engine.rules.offersWaitingTasks, isScheduled || group.takesCommands, group.node.phase != .stopped
+        guard isScheduled || group.takesCommands, group.node.phase != .stopped
         else { return group.propose(offer.command) { completion($0.commandError) } }
         waiting.append(
             Waiting(

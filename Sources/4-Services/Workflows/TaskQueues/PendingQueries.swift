@@ -130,8 +130,7 @@ final class PendingQueries {
 
     private func announce(_ number: UInt64, _ query: Query) {
         let index = query.run.id.index
-        guard !query.isAnnounced, dispatcher.engine.rules.carriesQueries,
-            !dispatcher.injectedBugs.contains(.queriesWaitForIdleness),
+        guard !query.isAnnounced, !dispatcher.injectedBugs.contains(.queriesWaitForIdleness),
             byRun[index]?.prefix(CarriedQueries.countPerRunMax).contains(number) == true
         else { return }
         query.isAnnounced = true

@@ -52,12 +52,11 @@ struct PollCopy {
 
     init(_ call: any ServiceCall) { (id, copy) = (call.callID, call.copy) }
 
-    /// Entries of 0.2.0 have only the id.
+    /// Reads `text`. Without a slash it is the id alone.
     init(_ text: String) {
         let end = text.utf8.firstIndex(of: UInt8(ascii: "/")) ?? text.endIndex
         (id, copy) = (String(text[..<end]), UInt32(text[end...].dropFirst()) ?? 0)
     }
 
-    /// Nodes of 0.2.0 read up to the slash.
     var text: String { "\(id)/\(copy)" }
 }

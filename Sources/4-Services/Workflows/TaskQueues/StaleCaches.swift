@@ -107,7 +107,7 @@ struct EvictionToken: Hashable {
     private static let prefix = Array("\0evict".utf8)
 
     private let hash: UInt64
-    /// Finds the shard. It is 0 and not encoded for a whole namespace, because nodes of release 0.3.0 may get the answer.
+    /// Finds the shard. It is 0 and not encoded for a whole namespace.
     let workflowHash: UInt64
 
     fileprivate init(_ run: Execution, worker: String, rewoundIndex: LogIndex) {

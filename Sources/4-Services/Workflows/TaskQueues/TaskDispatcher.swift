@@ -82,7 +82,7 @@ package final class TaskDispatcher {
 
     /// Called in every turn: becomes the leader's dispatcher, or stops being it.
     func followLeader() {
-        let leading = group.isLeader ? group.term.rawValue : 0
+        let leading = group.isInCharge ? group.term.rawValue : 0
         if isFirstLeader, leading == 0, isLeading || group.leader != .none { isFirstLeader = false }
         guard leading != term else { return }
         let wasLeading = isLeading

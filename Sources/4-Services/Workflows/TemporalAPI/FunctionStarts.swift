@@ -21,10 +21,6 @@ extension TemporalService {
             )
             return nil
         }
-        if let reason = workflows.obstacleToUniqueKeys {
-            call.fail(.unavailable, reason)
-            return nil
-        }
         var start = start
         start.function = function
         start.request.namespace = namespace

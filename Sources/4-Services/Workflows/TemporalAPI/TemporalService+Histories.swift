@@ -32,7 +32,7 @@ extension TemporalService {
     private static let firstPageToken = HistoryPosition(nextEventID: 1).encoded()
 
     func emptyPage(for request: Temporal.GetWorkflowExecutionHistoryRequest) -> [UInt8]? {
-        guard request.waitNewEvent, workflows.group.protocolLevel >= Version.applicationsLevel else { return nil }
+        guard request.waitNewEvent else { return nil }
         let token = request.nextPageToken.isEmpty ? Self.firstPageToken : request.nextPageToken
         return Temporal.GetWorkflowExecutionHistoryResponse(nextPageToken: token).encoded()
     }

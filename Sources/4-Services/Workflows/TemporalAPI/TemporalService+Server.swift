@@ -16,7 +16,7 @@ extension TemporalService {
                     signalAndQueryHeader: true, internalErrorDifferentiation: true,
                     activityFailureIncludeHeartbeat: true, supportsSchedules: true,
                     encodedFailureAttributes: true, upsertMemo: true, eagerWorkflowStart: true, sdkMetadata: true,
-                    countGroupByExecutionStatus: true, nexus: workflows.group.protocolLevel >= Version.rulesLevel)))
+                    countGroupByExecutionStatus: true, nexus: true)))
     }
 
     func getClusterInfo(_ call: any ServiceCall, _ request: Temporal.GetClusterInfoRequest) {

@@ -239,7 +239,7 @@ extension TemporalService {
         about target: ActivityTarget, _ command: @escaping (ActivityTarget) -> ExecutionCommand, by principal: [UInt8],
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
-        guard !target.runID.isEmpty, !target.workflowID.isEmpty, engine.rules.resumesSteps else {
+        guard !target.runID.isEmpty, !target.workflowID.isEmpty else {
             return dispatcher.propose(command(target), in: namespace, by: principal, completion: completion)
         }
         dispatcher.propose(command(target), in: namespace, by: principal) { first in

@@ -75,7 +75,7 @@ package struct TemporalService: NamespaceService {
         begin(start, for: call) { call.respond(to: $0, with: response) }
     }
 
-    /// Proposes the start. Below protocol level 7 the command tells the engine about an earlier run that it has forgotten.
+    /// Proposes the start, once the group knows the time zone of its cron schedule.
     package func begin(
         _ start: ExecutionCommand.Start, for call: any ServiceCall,
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
@@ -87,28 +87,8 @@ package struct TemporalService: NamespaceService {
                 begin(start, for: call, completion: completion)
             }
         }
-        guard start.request.versioningOverride.isEmpty || workflows.hasDeployments(call) else { return }
         guard let start = withFunction(start, call) else { return }
-        func send(_ start: ExecutionCommand.Start) {
-            dispatcher.propose(.start(start), in: namespace, by: call.principal) { result in
-                // Runs were forgotten in the meantime, this one's predecessor perhaps among them.
-                guard case .success(.refused(.outdated)) = result, !call.isCancelled else { return completion(result) }
-                begin(start, for: call, completion: completion)
-            }
-        }
-        let id = start.request.workflowID
-        guard engine.starts.needsFormerRun(id, start.request.workflowIDReusePolicy) else {
-            return send(start)
-        }
-        runs.formerRun(id) { result in
-            switch result {
-            case .success(let former):
-                var start = start
-                start.former = former
-                send(start)
-            case .failure(let status): call.fail(status)
-            }
-        }
+        dispatcher.propose(.start(start), in: namespace, by: call.principal, completion: completion)
     }
 
     package func prepared(_ request: Temporal.StartWorkflowExecutionRequest) -> Temporal.StartWorkflowExecutionRequest {
@@ -247,16 +227,7 @@ extension Workflows {
 
     /// Fails the call and returns false if the cluster would not send the callbacks.
     package func accept(_ callbacks: [Temporal.Callback], _ call: any ServiceCall) -> Bool {
-        if callbacks.isEmpty || engine.rules.hasNexus { return call.accept(unless: problem(in: callbacks)) }
-        call.fail(.unavailable, "no completion callbacks before all nodes run version \(Version.text) or later")
-        return false
-    }
-
-    /// Fails the call and returns false while nodes of release 0.2.0 would apply an entry without its versioning.
-    package func hasDeployments(_ call: any ServiceCall) -> Bool {
-        if engine.rules.hasDeployments { return true }
-        call.fail(.unavailable, "worker deployments wait until all nodes run this release: upgrade them")
-        return false
+        call.accept(unless: problem(in: callbacks))
     }
 }
 

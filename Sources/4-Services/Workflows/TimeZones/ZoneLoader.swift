@@ -34,9 +34,6 @@ package final class ZoneLoader: GroupService {
             "unknown time zone '\(name.prefix(100))': name one such as Europe/Berlin, "
             + "and check that node \(group.node.id) has the package tzdata"
         guard TimeZoneRules.isName(name) else { return body(unknown) }
-        guard group.protocolLevel >= Version.rulesLevel else {
-            return body("time zones need protocol level \(Version.rulesLevel): upgrade the cluster")
-        }
         guard waitingCount < Self.waitingCountMax else {
             return call.fail(.resourceExhausted, "\(waitingCount) calls wait for time zones: try again")
         }

@@ -72,10 +72,9 @@ final class Examination {
         clients.examination = self
         cluster.begin()
         cluster.groups?.addSpares(plan.count(of: "split") * plan.nodeCount)
-        // A new cluster has the rules of earlier releases until its leader has raised the protocol level.
         wait(for: "the current rules") {
             leaders.count == plan.shardCount
-                && leaders.allSatisfy { $0.node?.workflows.engine.rules.level ?? 0 >= Version.guaranteesLevel }
+                && leaders.allSatisfy { $0.node?.workflows.engine.rules.isBelowFloor == false }
         }
         for endpoint in [Handler.endpoint, Handler.webEndpoint] where plan.usesNexus {
             perform { await self.clients.caller.send(Temporal.CreateNexusEndpointRequest(spec: endpoint)) }

@@ -30,7 +30,7 @@ enum ExerciseKind: String, CaseIterable {
     func play(_ client: Exercise, sharesNamespace: Bool) async throws {
         defer { client.close() }
         try await client.wait(for: "the current rules") {
-            client.cluster.members.contains { $0.node?.workflows.engine.rules.level ?? 0 >= Version.guaranteesLevel }
+            client.cluster.members.contains { $0.node?.workflows.engine.rules.isBelowFloor == false }
         }
         if !sharesNamespace {
             try await client.awaitCalm()

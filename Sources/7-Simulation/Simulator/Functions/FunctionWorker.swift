@@ -37,7 +37,7 @@ final class FunctionWorker {
         }
     }
 
-    /// A worker of release 0.5.0 polls the same queue for this time.
+    /// A worker that reads only format 1 of histories polls the same queue for this time.
     func addOlderWorker(for time: Nanoseconds) {
         poll(Self.workflowPoll("older"), until: outside.now + time) { [rules] task, _, _ in
             if !task.isEviction { rules.olderWorkerGot(taskOf: task.workflowExecution) }

@@ -221,10 +221,10 @@ final class Scenarios {
         }
     }
 
-    /// A new cluster has the rules of earlier releases until its leader has raised the protocol level.
+    /// A node that joins has no rules until it has the state.
     private var hasCurrentRules: Bool {
         simulation.members.contains {
-            $0.node?.workflows.engine.rules.level ?? 0 >= Version.rulesLevel
+            $0.node?.workflows.engine.rules.isBelowFloor == false
         }
     }
 

@@ -798,7 +798,7 @@ struct  Raftoral__Engine__AdoptFunctions
    */
   uint32_t count;
   /*
-   * from protocol level 7 on: release 0.2.0 drops them
+   * from protocol level 7 on
    */
   protobuf_c_boolean keeps_timeout_reasons;
 };

@@ -1084,7 +1084,7 @@ struct  Raftoral__PlanBatchRepairResponse
   size_t n_changes;
   Raftoral__RepairChange **changes;
   /*
-   * the cluster has obeyed `reset_to`. Below protocol level 10 it does not
+   * the cluster has obeyed `reset_to`
    */
   protobuf_c_boolean judges_resets;
   /*
@@ -1117,7 +1117,7 @@ struct  Raftoral__StartBatchRepairRequest
   size_t n_steps;
   char **steps;
   /*
-   * skips the runs whose advice is another one. From protocol level 10 on
+   * skips the runs whose advice is another one
    */
   protobuf_c_boolean if_advised;
 };
@@ -1422,7 +1422,7 @@ struct  Raftoral__NodeReport
   char *disk_problem;
   char *version;
   /*
-   * none: it does not answer, or runs release 0.2.0
+   * none: it does not answer in time
    */
   Raftoral__NodeFacts *facts;
   /*

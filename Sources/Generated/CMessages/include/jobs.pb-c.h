@@ -46,7 +46,7 @@ struct  Raftoral__SyncBatchPartRequest
    */
   uint32_t namespace_number;
   /*
-   * the time at the home; 0: it runs release 0.4.0
+   * the time at the home
    */
   int64_t milliseconds;
 };
@@ -85,10 +85,6 @@ struct  Raftoral__ExamineRelativeRequest
   int64_t initiated_event_id;
   uint32_t level;
   /*
-   * only release 0.4.0 reads it. Later ones return the risks, and the caller decides
-   */
-  protobuf_c_boolean allows_repeats;
-  /*
    * ResetWorkflowExecutionRequest with the reason, the identity and the request id
    */
   ProtobufCBinaryData reset_request;
@@ -118,7 +114,7 @@ struct  Raftoral__ExamineRelativeRequest
 };
 #define RAFTORAL__EXAMINE_RELATIVE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__examine_relative_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, {0,NULL}, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, {0,NULL}, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Raftoral__ExamineRelativeResponse

@@ -157,8 +157,6 @@ typedef struct Raftoral__GetChecksumsRequest Raftoral__GetChecksumsRequest;
 typedef struct Raftoral__GetChecksumsResponse Raftoral__GetChecksumsResponse;
 typedef struct Raftoral__RunChecksum Raftoral__RunChecksum;
 typedef struct Raftoral__TableChecksum Raftoral__TableChecksum;
-typedef struct Raftoral__UpgradeRequest Raftoral__UpgradeRequest;
-typedef struct Raftoral__UpgradeResponse Raftoral__UpgradeResponse;
 typedef struct Raftoral__JoinRequest Raftoral__JoinRequest;
 typedef struct Raftoral__ClusterMember Raftoral__ClusterMember;
 typedef struct Raftoral__JoinResponse Raftoral__JoinResponse;
@@ -635,7 +633,7 @@ struct  Raftoral__ForwardedCall
    */
   char *call_id;
   /*
-   * counts from 1 how often it has been passed on; 0 from nodes of 0.2.0
+   * counts from 1 how often it has been passed on
    */
   uint32_t copy;
   /*
@@ -782,7 +780,7 @@ struct  Raftoral__ProbeGroupResponse
    */
   int64_t log_milliseconds;
   /*
-   * nodes of release 0.4.0 ignore `relay`, and answer for themselves
+   * the probe was passed on. Nodes of 0.6 ignore a relayed answer without it
    */
   protobuf_c_boolean is_relayed;
 };
@@ -2202,7 +2200,7 @@ struct  Raftoral__GetWorkflowResultRequest
    */
   char *namespace_;
   /*
-   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   * names the run instead of run_id
    */
   char *run_uuid;
 };
@@ -2249,7 +2247,7 @@ struct  Raftoral__DescribeWorkflowRequest
    */
   char *namespace_;
   /*
-   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   * names the run instead of run_id
    */
   char *run_uuid;
 };
@@ -2522,7 +2520,7 @@ struct  Raftoral__TerminateWorkflowRequest
    */
   char *namespace_;
   /*
-   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   * names the run instead of run_id
    */
   char *run_uuid;
 };
@@ -2565,7 +2563,7 @@ struct  Raftoral__DeleteWorkflowRequest
    */
   char *namespace_;
   /*
-   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   * names the run instead of run_id
    */
   char *run_uuid;
 };
@@ -2872,7 +2870,7 @@ struct  Raftoral__SignalWorkflowRequest
    */
   char *namespace_;
   /*
-   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   * names the run instead of run_id
    */
   char *run_uuid;
 };
@@ -2907,7 +2905,7 @@ struct  Raftoral__CancelWorkflowRequest
    */
   char *namespace_;
   /*
-   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   * names the run instead of run_id
    */
   char *run_uuid;
 };
@@ -2945,7 +2943,7 @@ struct  Raftoral__GetWorkflowProgressRequest
    */
   char *namespace_;
   /*
-   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   * names the run instead of run_id
    */
   char *run_uuid;
 };
@@ -2997,7 +2995,7 @@ struct  Raftoral__QueryWorkflowRequest
    */
   char *namespace_;
   /*
-   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   * names the run instead of run_id
    */
   char *run_uuid;
 };
@@ -3044,7 +3042,7 @@ struct  Raftoral__UpdateWorkflowRequest
    */
   char *namespace_;
   /*
-   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   * names the run instead of run_id
    */
   char *run_uuid;
 };
@@ -3282,7 +3280,7 @@ struct  Raftoral__StopClusterResponse
   uint64_t index;
   char *cluster_id;
   /*
-   * false below protocol level 9
+   * false: the node has no archive
    */
   protobuf_c_boolean knows_leases;
   /*
@@ -3412,31 +3410,6 @@ struct  Raftoral__TableChecksum
 #define RAFTORAL__TABLE_CHECKSUM__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__table_checksum__descriptor) \
     , (char *)protobuf_c_empty_string, 0 }
-
-
-/*
- * Asks for one more step of the upgrade.
- */
-struct  Raftoral__UpgradeRequest
-{
-  ProtobufCMessage base;
-};
-#define RAFTORAL__UPGRADE_REQUEST__INIT \
- { PROTOBUF_C_MESSAGE_INIT (&raftoral__upgrade_request__descriptor) \
-     }
-
-
-struct  Raftoral__UpgradeResponse
-{
-  ProtobufCMessage base;
-  /*
-   * workflows that are in the earlier format yet
-   */
-  uint64_t left;
-};
-#define RAFTORAL__UPGRADE_RESPONSE__INIT \
- { PROTOBUF_C_MESSAGE_INIT (&raftoral__upgrade_response__descriptor) \
-    , 0 }
 
 
 /*
@@ -6580,44 +6553,6 @@ Raftoral__TableChecksum *
 void   raftoral__table_checksum__free_unpacked
                      (Raftoral__TableChecksum *message,
                       ProtobufCAllocator *allocator);
-/* Raftoral__UpgradeRequest methods */
-void   raftoral__upgrade_request__init
-                     (Raftoral__UpgradeRequest         *message);
-size_t raftoral__upgrade_request__get_packed_size
-                     (const Raftoral__UpgradeRequest   *message);
-size_t raftoral__upgrade_request__pack
-                     (const Raftoral__UpgradeRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__upgrade_request__pack_to_buffer
-                     (const Raftoral__UpgradeRequest   *message,
-                      ProtobufCBuffer     *buffer);
-Raftoral__UpgradeRequest *
-       raftoral__upgrade_request__unpack
-                     (ProtobufCAllocator  *allocator,
-                      size_t               len,
-                      const uint8_t       *data);
-void   raftoral__upgrade_request__free_unpacked
-                     (Raftoral__UpgradeRequest *message,
-                      ProtobufCAllocator *allocator);
-/* Raftoral__UpgradeResponse methods */
-void   raftoral__upgrade_response__init
-                     (Raftoral__UpgradeResponse         *message);
-size_t raftoral__upgrade_response__get_packed_size
-                     (const Raftoral__UpgradeResponse   *message);
-size_t raftoral__upgrade_response__pack
-                     (const Raftoral__UpgradeResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__upgrade_response__pack_to_buffer
-                     (const Raftoral__UpgradeResponse   *message,
-                      ProtobufCBuffer     *buffer);
-Raftoral__UpgradeResponse *
-       raftoral__upgrade_response__unpack
-                     (ProtobufCAllocator  *allocator,
-                      size_t               len,
-                      const uint8_t       *data);
-void   raftoral__upgrade_response__free_unpacked
-                     (Raftoral__UpgradeResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__JoinRequest methods */
 void   raftoral__join_request__init
                      (Raftoral__JoinRequest         *message);
@@ -7540,12 +7475,6 @@ typedef void (*Raftoral__RunChecksum_Closure)
 typedef void (*Raftoral__TableChecksum_Closure)
                  (const Raftoral__TableChecksum *message,
                   void *closure_data);
-typedef void (*Raftoral__UpgradeRequest_Closure)
-                 (const Raftoral__UpgradeRequest *message,
-                  void *closure_data);
-typedef void (*Raftoral__UpgradeResponse_Closure)
-                 (const Raftoral__UpgradeResponse *message,
-                  void *closure_data);
 typedef void (*Raftoral__JoinRequest_Closure)
                  (const Raftoral__JoinRequest *message,
                   void *closure_data);
@@ -8121,10 +8050,6 @@ struct Raftoral__ClusterService_Service
                      const Raftoral__EndBackupRequest *input,
                      Raftoral__EndBackupResponse_Closure closure,
                      void *closure_data);
-  void (*upgrade)(Raftoral__ClusterService_Service *service,
-                  const Raftoral__UpgradeRequest *input,
-                  Raftoral__UpgradeResponse_Closure closure,
-                  void *closure_data);
   void (*begin_verify)(Raftoral__ClusterService_Service *service,
                        const Raftoral__BeginVerifyRequest *input,
                        Raftoral__BeginVerifyResponse_Closure closure,
@@ -8159,7 +8084,6 @@ void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
       function_prefix__ ## get_backup_progress,\
       function_prefix__ ## read_backup,\
       function_prefix__ ## end_backup,\
-      function_prefix__ ## upgrade,\
       function_prefix__ ## begin_verify,\
       function_prefix__ ## get_checksums,\
       function_prefix__ ## stop_cluster,\
@@ -8204,10 +8128,6 @@ void raftoral__cluster_service__end_backup(ProtobufCService *service,
                                            const Raftoral__EndBackupRequest *input,
                                            Raftoral__EndBackupResponse_Closure closure,
                                            void *closure_data);
-void raftoral__cluster_service__upgrade(ProtobufCService *service,
-                                        const Raftoral__UpgradeRequest *input,
-                                        Raftoral__UpgradeResponse_Closure closure,
-                                        void *closure_data);
 void raftoral__cluster_service__begin_verify(ProtobufCService *service,
                                              const Raftoral__BeginVerifyRequest *input,
                                              Raftoral__BeginVerifyResponse_Closure closure,
@@ -8379,8 +8299,6 @@ extern const ProtobufCMessageDescriptor raftoral__get_checksums_request__descrip
 extern const ProtobufCMessageDescriptor raftoral__get_checksums_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__run_checksum__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__table_checksum__descriptor;
-extern const ProtobufCMessageDescriptor raftoral__upgrade_request__descriptor;
-extern const ProtobufCMessageDescriptor raftoral__upgrade_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__join_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__cluster_member__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__join_response__descriptor;

@@ -98,7 +98,7 @@ struct  Raftoral__DescribeStandbyResponse
    */
   uint64_t group_id;
   /*
-   * false for release 0.4.0
+   * always true: commands of 0.6 ask for no proof without it
    */
   protobuf_c_boolean proves;
   uint64_t proven_id;

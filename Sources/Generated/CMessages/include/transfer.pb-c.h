@@ -205,8 +205,7 @@ struct  Raftoral__TransferredRun
 
 
 /*
- * What decides how a run continues, and is neither in its history nor in its description. Only an export has it, and a cluster below
- * protocol level 10 ignores it.
+ * What decides how a run continues, and is neither in its history nor in its description. Only an export has it.
  */
 struct  Raftoral__UnrecordedState
 {
@@ -398,9 +397,6 @@ struct  Raftoral__ImportRecord
   int64_t released_count;
   size_t n_notes;
   Raftoral__ImportNote **notes;
-  /*
-   * absent below protocol level 9
-   */
   Raftoral__NamespaceGate *gate;
 };
 #define RAFTORAL__IMPORT_RECORD__INIT \

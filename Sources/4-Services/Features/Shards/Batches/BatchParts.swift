@@ -128,8 +128,7 @@ struct BatchParts {
             let starts = known == nil && asked.request.operation != nil
             let stops = !part.failure.isEmpty && known?.part?.hasEnded != true
             guard !namespace.isHome, starts || stops else { return report(on: asked, in: name, to: call) }
-            let now = request.milliseconds > 0 ? request.milliseconds : workflows.group.milliseconds
-            if !stops, now - Self.partDelayMillisecondsMax > part.homeMilliseconds {
+            if !stops, request.milliseconds - Self.partDelayMillisecondsMax > part.homeMilliseconds {
                 part.failure =
                     "group \(engine.group) could not start its part within \(Self.partDelayMillisecondsMax / 1_000) s, "
                     + "so the job has left its workflows alone: start another job for them"

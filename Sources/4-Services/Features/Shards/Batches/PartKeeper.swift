@@ -22,7 +22,7 @@ final class PartKeeper {
     private var surveys: [LogIndex: BatchParts.Survey] = [:]
 
     func compare(_ workflows: Workflows, by reconciler: ShardReconciler) {
-        let jobs = workflows.group.isLeader ? workflows.engine[Batches.self]?.running.filter(\.awaitsParts) ?? [] : []
+        let jobs = workflows.group.isInCharge ? workflows.engine[Batches.self]?.running.filter(\.awaitsParts) ?? [] : []
         surveys = surveys.filter { number, _ in jobs.contains { $0.number == number } }
         for job in jobs where surveys[job.number]?.hasAllParts != true || job.part?.hasEnded == true {
             guard let namespace = workflows.engine.namespaces[number: job.namespace] else { continue }

@@ -26,8 +26,7 @@ final class ForgottenChildSearch: GroupService {
     func reconcile(now _: Nanoseconds) {
         let (engine, group) = (workflows.engine, workflows.group)
         let rewinds = (group.membership.expelledNodeIDs.count, engine.rewoundIndex)
-        guard rewinds != searched, group.membership.hasSeveralGroups, engine.rules.findsForgottenChildren,
-            group.takesCommands,
+        guard rewinds != searched, group.membership.hasSeveralGroups, group.takesCommands,
             let attempt = job.begin()
         else { return }
         search(after: 0, attempt) { [self] isWhole in

@@ -27,7 +27,7 @@ final class WaitReconciler: GroupService {
 
     func reconcile(now _: Nanoseconds) {
         let (engine, group) = (workflows.engine, workflows.group)
-        guard engine.runningCount > 0, engine.rules.level >= Version.guaranteesLevel, group.takesCommands,
+        guard engine.runningCount > 0, group.takesCommands,
             let attempt = job.begin()
         else { return }
         let (id, newest) = (group.id, group.milliseconds - Int64(Self.passMilliseconds))

@@ -137,6 +137,7 @@ def test_settings_give_what_a_command_requires_and_flags_override_the_others(nod
     for name, value in {"TYPE": "fibonacci", "INPUT": '{"n":9}', "EVERY": "1h", "REASON": "old"}.items():
         monkeypatch.setenv(f"RAFTORAL_{name}", value)
     assert node.json('workflow start --id typed --input {"n":3} --wait')["resultJSON"] == {"result": 2}
+    monkeypatch.delenv("RAFTORAL_INPUT")
     node.run("batch start cancel --id typed --yes")
     monkeypatch.setenv("RAFTORAL_TYPE", "ping_pong")
     assert node.json('workflow start --like typed --id copied --input {"n":4} --allow-repeats --wait')["resultJSON"] == {"result": 3}

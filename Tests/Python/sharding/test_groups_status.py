@@ -77,4 +77,4 @@ def test_a_wrong_list_of_groups_is_refused(processes, groups):
 def test_the_namespace_of_a_shell_is_not_moved(program):
     environment = os.environ | {"TEMPORAL_NAMESPACE": "shop"}
     done = subprocess.run([program, "group", "split", "1"], env=environment, capture_output=True, text=True, check=False)
-    assert done.returncode == 64 and "Name the namespaces" in done.stderr
+    assert done.returncode == 64 and "TEMPORAL_NAMESPACE: 'raftoral group split' takes 'namespace' only as a flag" in done.stderr

@@ -82,7 +82,9 @@ final class S3StoreTests: StoreTestCase {
         assertFails(
             try create(409, error("ConditionalRequestConflict")), .unavailable, "cannot create s3://box/p/1: status 409"
         )
-        assertFails(try create(503, error("SlowDown", "<Message>&#27;[2J</Message>")), .unavailable, "'SlowDown: ?[2J'")
+        assertFails(try create(503, error("SlowDown", "<Message>&#155;2J</Message>")), .unavailable, "'SlowDown: ??2J'")
+        // XML has no character ESC, so this body is not shown at all.
+        assertFails(try create(503, error("SlowDown", "<Message>&#27;[2J</Message>")), .unavailable, "status 503. If")
         assertFails(try create(400, error("RequestTimeout")), .unavailable, "RequestTimeout")
         assertFails(try create(501, ""), .refused, "If-None-Match")
         assertFails(try create(403, error("RequestTimeTooSkewed")), .refused, "clocks")
@@ -93,7 +95,7 @@ final class S3StoreTests: StoreTestCase {
             "'north', not us-east-1")
         assertFails(try create(307, ""), .refused, "Redirects are not followed")
         assertFails(try create(200, error("InternalError")), .unavailable, "status 200, 'InternalError")
-        XCTAssertEqual(server.requests.count, 12)
+        XCTAssertEqual(server.requests.count, 13)
         server.sendsETag = false
         assertFails(try create(200, ""), .unavailable, "no ETag")
     }

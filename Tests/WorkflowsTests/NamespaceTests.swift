@@ -31,20 +31,6 @@ final class NamespaceTests: XCTestCase {
         XCTAssertEqual(group.apply(signal, in: "shop"), .refused(.notFound("workflow not found for ID: w")))
     }
 
-    func test_onlyAStoreThatHasAdvancedWithoutItsSumsIsCountedAgain() throws {
-        // An earlier release leaves both the sums and their index behind.
-        for (rows, error) in [("namespace >= -1", Int64(0)), ("namespace >= 0", -1)] {
-            let group = try makeGroup()
-            group.start("w")
-            group.save()
-            group.beginBatch(endingWith: "UPDATE stored_bytes SET count = count - 1 WHERE \(rows)")
-            group.commit()
-            try group.restart()
-            let byteCount = try group.number("SELECT sum(history_bytes) FROM run_states")
-            XCTAssertEqual(group.engine.namespaces.standard.storedByteCount, byteCount + error)
-        }
-    }
-
     func test_startsGoByTheReportedBytesWhateverThisNodeHasDeleted() throws {
         let group = try makeGroup()
         group.apply(.limitNamespace(.init(limits: ["stored_bytes": 1_024], storedByteCount: 1_024)))

@@ -88,9 +88,8 @@ final class MembershipTests: LoopTestCase {
                 environment: loop.environment(disk: MemoryDisk(), randomSeed: 1), limits: Limits().wire,
                 target: first.address,
                 random: SeededRandom(seed: 1))
-            let answer = try await client.call(
-                ClusterServicePath.join, JoinRequest(address: "127.0.0.1:1", requestID: "ghost"), JoinResponse.self,
-                timeout: .seconds(60))
+            let ghost = JoinRequest(address: "127.0.0.1:1", requestID: "ghost", protocolLevel: Version.protocolLevel)
+            let answer = try await client.call(ClusterServicePath.join, ghost, JoinResponse.self, timeout: .seconds(60))
             client.close()
             XCTAssertEqual(answer.nodeID, 2)
             let second = try await test.value.start(test.value.configuration(peers: [first.address]))

@@ -20,7 +20,7 @@ from compatibility import stored_features, stored_runs
 from compatibility.releases import TEMPORAL_LEVEL
 from compatibility.upgrades import Cluster, exchange, lead, listed_levels, wait_for_own_level
 from compatibility.workflows_in_flight import WorkflowsInFlight
-from sharding.groups import Groups, answered
+from sharding.groups import Groups, answered, repeat
 from storage import store_checks
 from storage.small_disks import start as start_on
 from support import run_options
@@ -117,8 +117,8 @@ def test_a_dead_member_is_removed(processes, older):
     dead = nodes.pop()
     start_again(nodes, processes)
     wait_for_refusal(nodes[0], dead)
-    code, out, err = processes.run("status", "--address", nodes[0].address)
-    assert f"upgrade or remove node {dead_id} at {dead.address}" in " ".join(out.split()), (code, out + err)
+    advice = f"upgrade or remove node {dead_id} at {dead.address}"
+    repeat(lambda: " ".join(processes.run("status", "--address", nodes[0].address)[1].split()), until=lambda shown: advice in shown)
     code, out, err = processes.run("cluster", "remove", dead_id, "--address", nodes[0].address)
     assert code == 0, out + err
     wait_until_serving(nodes)

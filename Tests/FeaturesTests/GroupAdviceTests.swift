@@ -18,7 +18,7 @@ final class GroupAdviceTests: XCTestCase {
             GroupStatus(groupID: 0, leaderNodeID: 1, replicas: [.init(nodeID: 1, isVoter: true)]),
             GroupStatus(groupID: 1, leaderNodeID: 1), GroupStatus(groupID: 2, leaderNodeID: 4),
         ]
-        return survey.report(hasLeader: true, nowMilliseconds: 10)
+        return survey.report(hasLeader: true, upgradeAdvice: nil, nowMilliseconds: 10)
     }
 
     func testALargeGroupGetsAdviceAndStaysWell() {

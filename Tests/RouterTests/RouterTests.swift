@@ -20,6 +20,7 @@ final class RouterTests: XCTestCase {
         var leaderAddress: HostPort?
         let clusterFloor: String? = nil
         var groupFloor: String?
+        let upgradeAdvice: String? = nil
         let isRunning = true
         private(set) var answer: [UInt8] = []
         private(set) var trailers = Metadata()

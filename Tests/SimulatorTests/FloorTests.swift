@@ -79,6 +79,27 @@ final class FloorTests: ClusterOfGroups {
         XCTAssertEqual(machines[0].node?.unreadyReasons.map { $0.hasSuffix("node 3 at n3:7000") }, [true])
     }
 
+    func test_theStatusSaysThatWorkflowsDoNotRun() throws {
+        try call(TransferLeaderRequest(groupID: .firstWorkflows, nodeID: 1))
+        waitUntil("it leads") { machines[0].node?.workflows.group.isLeader == true }
+        let overview = try call(GetOverviewRequest(allNamespaces: true))
+        let verdict = overview.cluster.verdict
+        XCTAssertEqual([overview.health, overview.cluster.health], [.down, .down])
+        XCTAssertTrue(verdict.hasPrefix("Workflows do not run") && verdict.hasSuffix("node 3 at n3:7000."), verdict)
+        XCTAssertEqual(overview.verdict, "All unfinished workflows wait for the upgrade.")
+        XCTAssertFalse(overview.learnsAboutWorkers)
+    }
+
+    func test_aNodeThatKnowsAnOldMemberRefusesAtOnce() throws {
+        // Only after some seconds does a node send its clients away.
+        upgrade(0)
+        waitUntil("it knows the members") { machines[0].node?.workflows.group.upgradeAdvice != nil }
+        let clock = try XCTUnwrap(machines[0].node?.workflows.node.clock)
+        let began = clock.now
+        assertRefusal { try call(GetRequest(key: "k")) }
+        XCTAssertLessThan(clock.now - began, Nanoseconds.milliseconds(500))
+    }
+
     func test_anUpgradedLeaderAddsNothingToTheLog() throws {
         try call(TransferLeaderRequest(groupID: .firstWorkflows, nodeID: 1))
         waitUntil("it leads") { machines[0].node?.workflows.group.isLeader == true }

@@ -219,6 +219,7 @@ final class TestGroup: Group {
     let leadingSince: Nanoseconds = 0
     let protocolLevel = Version.protocolLevel
     let awaitsUpgrade = false
+    let upgradeAdvice: String? = nil
     let isBelowFloor = false
     let takesCommands = true
     let attempts: AttemptGate? = nil

@@ -15,6 +15,8 @@ package protocol RoutedGroup: AnyObject {
     var clusterFloor: String? { get }
     /// The same, or why this node's group is.
     var groupFloor: String? { get }
+    /// Names the members that keep the cluster below the floor; nil if this node knows none.
+    var upgradeAdvice: String? { get }
     /// False once the node shuts down.
     var isRunning: Bool { get }
     /// Commits take unusually long here.
@@ -383,11 +385,12 @@ package final class Router {
     }
 
     /// The level often rises within a moment: after a join, a restore, or the start of the last upgraded member. Otherwise the call
-    /// fails with the reason before its own deadline, and at once if the node already sends its clients away.
+    /// fails with the reason before its own deadline, and at once if a member needs an upgrade or the node sends its clients away.
     func holdBelowFloor(_ call: any ServiceCall, while floor: @escaping () -> String?, then body: @escaping () -> Void)
     {
         let now = environment.clock.now
-        let left = server.dismissal != nil ? 0 : call.deadline.map { ($0 - min($0, now)) / 4 * 3 } ?? .max
+        let isLasting = group.upgradeAdvice != nil || server.dismissal != nil
+        let left = isLasting ? 0 : call.deadline.map { ($0 - min($0, now)) / 4 * 3 } ?? .max
         let deadline = now + min(left, .milliseconds(limits.node.proposalTimeoutMilliseconds))
         call.hold(while: { [group] in group.isRunning ? floor() : nil }, until: deadline, environment.clock) {
             [group] in

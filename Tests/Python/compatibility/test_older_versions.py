@@ -135,6 +135,8 @@ def test_an_upgraded_node_beside_an_old_member_does_no_work_and_can_go_back(proc
     lead(nodes, 0)
     wait_for_refusal(nodes[0], nodes[2])
     assert listed_levels(processes, nodes[0]).count("127.0.0.1:") >= 3
+    code, shown, _ = processes.run("status", "--address", nodes[0].address)
+    assert code == 4 and shown.startswith("✗ Workflows do not run") and not re.search("tolerates|stuck|normally", shown), shown
 
     # The old node passes its commands to the leader, which applies them, but proposes no timeout.
     player = Player(nodes[2].channel, "due")

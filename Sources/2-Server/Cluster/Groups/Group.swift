@@ -25,6 +25,8 @@ package protocol Group: AnyObject {
     var protocolLevel: UInt32 { get }
     /// That level is below `Version.floorLevel`, or this node does not know it yet. The group takes no command.
     var awaitsUpgrade: Bool { get }
+    /// Names the members that keep the cluster below the floor; nil if this node knows none.
+    var upgradeAdvice: String? { get }
     /// The cluster or this group is below `Version.floorLevel`. The group takes at most the commands that raise its level.
     var isBelowFloor: Bool { get }
     /// False while a full disk, the fence or the floor keeps commands out.

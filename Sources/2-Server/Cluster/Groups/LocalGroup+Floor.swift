@@ -1,7 +1,7 @@
 import RaftoralBase
 
 // Below `Version.floorLevel` a node only applies its log, and serves the membership and backups. Three gates ensure that: the router
-// holds calls, `obstacle(toProposing:)` refuses commands, and no job of a leader runs (`Group.isInCharge`).
+// holds or refuses calls, `obstacle(toProposing:)` refuses commands, and no job of a leader runs (`Group.isInCharge`).
 //
 // While the cluster is below the floor, the node adds no command to a workflow group, so its former program can take over again.
 // Once all members are upgraded, each leader proposes what raises the level of its group.
@@ -10,10 +10,12 @@ extension LocalGroup {
 
     var isBelowFloor: Bool { id != .membership && (awaitsUpgrade || raft.machine.isBelowFloor) }
 
+    var upgradeAdvice: String? { awaitsUpgrade ? membership.upgradeAdvice(for: node.id) : nil }
+
     var clusterFloor: String? {
         guard awaitsUpgrade else { return nil }
         if membership.members.isEmpty { return "node \(node.id) has not caught up" }
-        return membership.upgradeAdvice(for: node.id) ?? "the cluster is raising its protocol level"
+        return upgradeAdvice ?? "the cluster is raising its protocol level"
     }
 
     /// A node without a workflow group of its own only forwards calls, and has no state that could rise.

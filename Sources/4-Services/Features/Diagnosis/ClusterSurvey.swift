@@ -119,11 +119,17 @@ extension ClusterSurvey.Result {
     }
 
     /// - Parameter hasLeader: it has said who polls.
-    func report(hasLeader: Bool, nowMilliseconds: Int64) -> ClusterReport {
+    /// - Parameter upgradeAdvice: nil unless members keep the cluster below the floor.
+    func report(hasLeader: Bool, upgradeAdvice: String?, nowMilliseconds: Int64) -> ClusterReport {
         let group = status.groups.last
         let attendance = attendance
         var report = status.verdict(
             attendance, hasLeader: hasLeader || attendance.running.contains(group?.leaderNodeID ?? .none))
+        if let upgradeAdvice {
+            let further = report.health == .down ? " \(report.verdict)" : ""
+            report.verdict = "Workflows do not run, since \(upgradeAdvice).\(further)"
+            report.health = .down
+        }
         let noteCount = report.notes.count
         for member in status.members {
             let replicas = status.members.filter { $0.group == member.group && !$0.isSpare }

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralCluster
 import RaftoralClusterClient
 import RaftoralEngine
 import RaftoralMessages
@@ -95,7 +96,10 @@ struct OverviewCalls {
     ) -> GetOverviewResponse {
         var overview = found
         let hasLeader = overview.stateMilliseconds == 0
-        overview.cluster = nodes.report(hasLeader: hasLeader, nowMilliseconds: overview.nowMilliseconds)
+        let upgradeAdvice = workflows.group.upgradeAdvice
+        overview.cluster = nodes.report(
+            hasLeader: hasLeader, upgradeAdvice: upgradeAdvice, nowMilliseconds: overview.nowMilliseconds)
+        if upgradeAdvice != nil { overview.judgeBelowFloor() }
         overview.cluster.groups = groups(of: nodes.status, knowing: overview.namespaces)
         // The workflows continue in the new cluster.
         if nodes.stopReason != nil, hasLeader {
@@ -103,7 +107,7 @@ struct OverviewCalls {
         }
         // The group that is down is not the one of this namespace.
         if overview.cluster.health == .down, overview.stateMilliseconds == 0, !request.allNamespaces,
-            !nodes.status.isUndivided,
+            !nodes.status.isUndivided, upgradeAdvice == nil,
             nodes.attendance.stalledGroups.isDisjoint(with: router.shards(of: request.namespaceName).map(\.group))
         {
             overview.cluster.health = .warning

@@ -14,6 +14,17 @@ extension GetOverviewResponse {
         add(failedCount, "workflow has failed", jump == nil ? "workflows have failed" : "workflows have failed in all")
     }
 
+    /// No wait is normal below the floor, and no worker can poll.
+    mutating func judgeBelowFloor() {
+        let text = "All unfinished workflows wait for the upgrade."
+        verdict = text
+        summary?.verdict = text
+        waiting = []
+        problems = []
+        omittedProblemCount = 0
+        learnsAboutWorkers = false
+    }
+
     private mutating func add(_ count: UInt64, _ one: String, _ many: String) {
         if count > 0 { verdict += " \(count) \(count == 1 ? one : many)." }
     }

@@ -119,9 +119,12 @@ struct SettingsMerge {
                 "\(setting.source) has no effect: it is for one command. Give it as --\(name).")
         }
         guard rules.takes(name, isRequired: command.requires(setting.name)) else {
+            let variable = SettingsEnvironment.variable(setting.name, scope: .serve)
+            let isOfNode = command.root.defaultSubcommand?.flag(setting.name) != nil
+            let move = isOfNode ? " If it is for a node, move it below [serve], or name it \(variable)." : ""
             throw SettingsFailure(
                 "\(setting.source): '\(command.title)' takes '\(setting.name)' only as a flag. "
-                    + "Give --\(setting.name) if you mean it, and remove the setting.")
+                    + "Give --\(setting.name) if you mean it, and remove the setting.\(move)")
         }
         applied.used.append((name, setting.source))
         let text = setting.values.joined(separator: ",")

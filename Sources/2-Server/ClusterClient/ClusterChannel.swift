@@ -52,7 +52,8 @@ public final class ClusterChannel {
     }
 
     /// `completion` runs once, never before this call has returned: with the answer, or with the status of the last
-    /// attempt. `timeout` counts from now, whatever the call waits for. Nil: waits as long as it takes (the end of a
+    /// attempt. A node's refusal wins over later failures to reach other nodes.
+    /// `timeout` counts from now, whatever the call waits for. Nil: waits as long as it takes (the end of a
     /// run); attempts that fail are still repeated for `ClientLimits.retryMilliseconds` only. With
     /// `ClientLimits.openCallCountMax` calls open it fails with RESOURCE_EXHAUSTED.
     public func call<Request: WireMessage, Response: WireMessage>(
@@ -159,7 +160,7 @@ public final class ClusterChannel {
                 self?.set.succeeded(peer)
                 return call.end(conclude)
             }
-            call.lastFailure = failure.status
+            call.note(failure, of: peer)
             record(failure, of: peer, since: now, call)
             if isRepeated(call, after: failure) {
                 if call.kind == .write, failure.wasSent, failure.status.code != .resourceExhausted {
@@ -340,6 +341,10 @@ private struct AttemptFailure {
     var status: GRPCStatus
     /// The node may have received the request.
     var wasSent: Bool
+
+    var isAnswerOfNode: Bool {
+        wasSent && status.code != .deadlineExceeded && status.cause != .connection && status.cause != .handshake
+    }
 }
 
 /// A call between its attempts.
@@ -352,7 +357,9 @@ private final class PendingCall {
     var pauseCount: UInt64 = 0
     var mayHaveActed = false
     var hasProbed = false
-    var lastFailure: GRPCStatus?
+    private var lastFailure: GRPCStatus?
+    /// The newest refusal, unless its node has failed since. It tells more than that another node is out of reach.
+    private var refusal: (peer: HostPort, status: GRPCStatus)?
     /// Sends it to a peer; tells how the attempt ended, and how the whole call ends if that is the end.
     var send: (HostPort, Nanoseconds?, @escaping (AttemptFailure?, _ conclude: () -> Void) -> Void) -> ClientCall? = {
         _, _, _ in nil
@@ -365,7 +372,16 @@ private final class PendingCall {
     var ended: () -> Void = {}
     private(set) var isEnded = false
 
-    func giveUp() { end(lastFailure ?? GRPCStatus(.deadlineExceeded, "no node answered in time")) }
+    func note(_ failure: AttemptFailure, of peer: HostPort) {
+        lastFailure = failure.status
+        if failure.isAnswerOfNode {
+            refusal = (peer, failure.status)
+        } else if refusal?.peer == peer {
+            refusal = nil
+        }
+    }
+
+    func giveUp() { end(refusal?.status ?? lastFailure ?? GRPCStatus(.deadlineExceeded, "no node answered in time")) }
 
     func end(_ status: GRPCStatus) { end { fail(status) } }
 

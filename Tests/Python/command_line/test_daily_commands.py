@@ -3,6 +3,7 @@
 import json
 from types import SimpleNamespace
 
+import grpc
 import pytest
 
 from support.grpc_proxy import Proxy
@@ -130,7 +131,19 @@ def test_a_setting_that_would_change_a_command_is_refused_by_name(node, monkeypa
         patch.setenv(f"RAFTORAL_{name}", "1")
         text = node.run(line, code=USAGE)
     assert f"RAFTORAL_{name}: " in text and f"takes '{name.lower().replace('_', '-')}' only as a flag" in text
+    assert (f"move it below [serve], or name it RAFTORAL_SERVE_{name}." in text) == (name == "GROUP")
     node.run("workflow describe untouched", code=NOT_FOUND)
+
+
+def test_a_refusal_of_a_node_wins_over_a_refused_connection(processes, node):
+    def refuse(call):
+        if call.method != "Discover":
+            call.fail(grpc.StatusCode.UNAVAILABLE, "upgrade node 3")
+
+    with Proxy(node.address, refuse) as proxy:
+        addresses = ",".join([proxy.address, *(f"127.0.0.1:{free_port()}" for _ in range(4))])
+        code, _, text = processes.run("workflow", "list", "--timeout", "1s", "--address", addresses)
+    assert code == 4 and "upgrade node 3" in text, text
 
 
 def test_settings_give_what_a_command_requires_and_flags_override_the_others(node, monkeypatch):

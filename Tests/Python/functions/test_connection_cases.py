@@ -10,7 +10,7 @@ from functions.callers import caller, callers  # noqa: F401
 from functions.peer_certificates import certificate, serving  # noqa: F401
 from functions.scripted_peer import GRPC, Peer, headers, success, window
 from support import http2_frames as h2
-from support.nodes import wait_for
+from support.nodes import free_port, wait_for
 
 # ruff: noqa: F811
 ONCE = {"timeout": 0}
@@ -121,6 +121,13 @@ def test_connections_back_off_while_a_proxy_has_no_node(caller):
     with Peer(only("Signal", refusal({":status": "503"}))) as peer:
         assert caller(peer.address, "signal", sizes=[1] * 20, connection={"timeout": 1.5}).startswith("UNAVAILABLE")
         assert 1 < len(peer.connections) <= 9 + 2 * (peer.connections[-1] - peer.connections[0])
+
+
+def test_a_refusal_is_reported_although_the_last_node_was_out_of_reach(caller):
+    with Peer(lambda request: headers(request, GRPC | {"grpc-status": "14", "grpc-message": "upgrade node 3"}, h2.END_STREAM)) as peer:
+        addresses = ",".join([peer.address, *(f"127.0.0.1:{free_port()}" for _ in range(4))])
+        for _ in range(4):
+            assert "upgrade node 3" in caller(addresses, "connect", connection={"timeout": 0.5})
 
 
 def test_connecting_gets_more_time_after_it_has_timed_out(caller):

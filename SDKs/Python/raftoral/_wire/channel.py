@@ -114,6 +114,7 @@ class Call:
             channel.distrust(self.link)
             if _SWITCH_WORDS in text:
                 channel.switch_announced = now
+            text = channel.explain(text, self.turn, self.link.may_have_sent(sent))
         if code == "UNAUTHENTICATED" and not self.has_renewed:
             self.has_renewed = True
             channel.renew_token().add_done_callback(lambda _: self.attempt())
@@ -163,6 +164,8 @@ class Channel:
         # The changes of the node since the last answer. The links connect at `connect_at`, and the next node's at `change_at`.
         self.change_count = 0
         self.connect_at = self.change_at = 0.0
+        # The turn and the text of the last `UNAVAILABLE` from a node that was reached.
+        self.refusal: tuple[int, str] | None = None
         self.pace = Pace()
         self.transfers = Transfers(settings.store, settings.codec)
         # Until a response may have had one, nothing searches messages for references.
@@ -226,6 +229,14 @@ class Channel:
         delay = max(0, self.connect_at - self.loop.time())
         self.links.append(self.context.copy().run(self.make_link, self.peers, self.turn, delay))
         return self.links[-1]
+
+    def explain(self, text: str, turn: int, was_sent: bool) -> str:
+        """Until a node's turn comes again, its refusal tells more than that another node is out of reach."""
+        if was_sent:
+            self.refusal = turn, text
+        elif self.refusal and 0 < turn - self.refusal[0] < self.peers.node_count():
+            return f"{self.refusal[1]} (another node: {text})"
+        return text
 
     def distrust(self, link: Link) -> None:
         if link in self.links:

@@ -161,6 +161,7 @@ class Call {
     this.until ??= now + (this.options.patience ?? this.channel.settings.timeout);
     if (code === "UNAVAILABLE" && this.link) this.channel.distrust(this.link);
     if (code === "UNAVAILABLE" && text.includes(SWITCH_WORDS)) this.channel.switchAnnounced = now;
+    const told = code === "UNAVAILABLE" ? this.channel.explain(text, this.turn, Boolean(this.stream?.id)) : text;
     const isPassing = PASSING_CODES.includes(code) && !refusesBacklog(code, text);
     const isTooLarge = refusesSize(code, text, this.data.length);
     if (this.stream?.id && (isPassing || code === "UNKNOWN") && !isTooLarge) this.isInDoubt = true;
@@ -177,7 +178,7 @@ class Call {
       setTimeout(() => this.attempt(), (this.pause * (1 + Math.random())) / 2);
       this.pause = Math.min(1_000, 2 * this.pause);
     } else {
-      this.cancel(new CallError(code, `${this.name}: ${text}`));
+      this.cancel(new CallError(code, `${this.name}: ${told}`));
     }
   }
 
@@ -202,6 +203,8 @@ export class Channel {
   /** The changes of the node since the last answer. */
   changeCount = 0;
   isClosed = false;
+  /** The last `UNAVAILABLE` from a node that was reached. */
+  private refusal?: { turn: number; text: string };
   private links: Link[] = [];
   private formerLinks: Link[] = [];
   // The links connect at `connectAt`, and those of the next node at `changeAt`.
@@ -249,6 +252,14 @@ export class Channel {
     const Kind = this.settings.transport === "builtin" || process.versions.bun ? FrameLink : LibraryLink;
     this.links.push(new Kind(this.peers, this.turn, this.connectAt - performance.now()));
     return this.links.at(-1);
+  }
+
+  /** Until a node's turn comes again, its refusal tells more than that another node is out of reach. */
+  explain(text: string, turn: number, wasSent: boolean): string {
+    if (wasSent) this.refusal = { turn, text };
+    const refusal = this.refusal;
+    if (!refusal || turn <= refusal.turn || turn - refusal.turn >= this.peers.nodeCount()) return text;
+    return `${refusal.text} (another node: ${text})`;
   }
 
   distrust(link: Link): void {

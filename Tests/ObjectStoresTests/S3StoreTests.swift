@@ -130,9 +130,21 @@ final class S3StoreTests: StoreTestCase {
         XCTAssertEqual(
             server.requests.prefix(2).map { $0.split(separator: " ")[1] },
             [
-                "/box?list-type=2&max-keys=2&prefix=p%2Fa%2F&start-after=p%2Fa%2F0",
-                "/box?continuation-token=x%2F%3D&list-type=2&max-keys=1000&prefix=p%2Fa%2F",
+                "/box?encoding-type=url&list-type=2&max-keys=2&prefix=p%2Fa%2F&start-after=p%2Fa%2F0",
+                "/box?continuation-token=x%2F%3D&encoding-type=url&list-type=2&max-keys=1000&prefix=p%2Fa%2F",
             ])
+    }
+
+    func testKeysAreDecodedOnlyIfTheAnswerSaysThatTheyAreEncoded() throws {
+        let store = try S3Store(
+            "box/p/a b+c", variables: ["HOME": folder, "AWS_ENDPOINT_URL": endpoint], on: loop, clock: clock)
+        let encoded = page(["a+b%2Bc/a/1", "a+b%2Bc/a/1%01", "a%20b%2Bc%2Fa%2F2"]).1
+        server.answers = [
+            (200, encoded.replacing("<IsTruncated>", with: "<EncodingType>url</EncodingType><IsTruncated>"))
+        ]
+        XCTAssertEqual(try list(store), ["a/1", "a/2"])
+        server.answers = [page(["a b+c/a/1", "a b+c/a/1%32", "a b+c/a/2"])]
+        XCTAssertEqual(try list(store), ["a/1", "a/2"])
     }
 
     func testAWrongListNeverPassesForAShortOne() throws {

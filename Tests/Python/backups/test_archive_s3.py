@@ -80,6 +80,8 @@ def test_all_is_restored_after_an_outage_and_lost_answers(processes, store):
         node.end()
     keys = store.keys(location)
     assert keys and not [key for key in keys if "/probe/" in key]
+    for folder in {key.rpartition("/")[0] for key in keys}:
+        store.s3.put_object(Bucket=location.split("/")[2], Key=f"{folder}/foreign\x01name", Body=b"")
     archive = Archive(processes, location, store.variables)
     archive.run("verify")
     archive.run("extract", "--out", "backup")

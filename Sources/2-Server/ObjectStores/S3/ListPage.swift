@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralTransport
 
 /// One answer of ListObjectsV2. It may have fewer keys than were asked for, or none: only `IsTruncated` tells the end.
 struct ListPage: Sendable {
@@ -13,7 +14,8 @@ struct ListPage: Sendable {
                 .unavailable,
                 "the answer is no complete list of objects. Check that AWS_ENDPOINT_URL is that of the store's S3 API")
         }
-        keys = xml.all("/ListBucketResult/Contents/Key")
+        let listed = xml.all("/ListBucketResult/Contents/Key")
+        keys = xml["/ListBucketResult/EncodingType"] == "url" ? listed.map(Self.decoded) : listed
         continuation = isTruncated ? xml["/ListBucketResult/NextContinuationToken"] ?? "" : nil
         let isOrdered = zip([after] + keys, keys).allSatisfy {
             $0.sorts(before: $1) && $1.utf8.starts(with: prefix.utf8)
@@ -24,5 +26,11 @@ struct ListPage: Sendable {
                 "the store does not list in the order of names, from a given one on, as ListObjectsV2 does. Use another store"
             )
         }
+    }
+
+    /// Amazon writes a space as a plus, as HTML forms do.
+    private static func decoded(_ key: String) -> String {
+        let bytes: [UInt8] = key.utf8.map { $0 == UInt8(ascii: "+") ? UInt8(ascii: " ") : $0 }
+        return String(decoding: bytes.withUnsafeBytes(PercentEncoding.unescape), as: UTF8.self)
     }
 }

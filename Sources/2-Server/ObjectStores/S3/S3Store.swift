@@ -106,6 +106,8 @@ final class S3Store: ObjectStore {
         var query = ["list-type": "2", "prefix": prefix, "start-after": after, "max-keys": "\(countMax)"].filter {
             !$0.value.isEmpty
         }
+        // The key of another program may have a control character, which XML cannot carry.
+        query["encoding-type"] = "url"
         var (names, last) = ([String](), after)
         let deadline = clock.now + .milliseconds(AWSClient.storeRequestMillisecondsMax)
         for _ in 0..<Self.objectListPageCountMax where clock.now < deadline {

@@ -23,15 +23,17 @@ let imports: KeyValuePairs = [
         "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Synchronization",
     "2-Server/Archive": "Raft Storage Protobuf Messages Access ClusterClient Cluster CArchiveShims CZstd",
     "2-Server/ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
-    "2-Server/Web": "Storage Transport Messages Access ProtoJSON Router ClusterClient Cluster Page FoundationEssentials Glibc",
+    "2-Server/Web":
+        "Storage Transport Messages Access ProtoJSON Router ClusterClient Cluster Page FoundationEssentials Glibc",
     "2-Server/Audit": "Transport Protobuf Messages Access ProtoJSON Router Cluster Reactor",
     "3-StateMachine/Model": "Messages",
     "3-StateMachine/Engine": "Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model",
     "4-Services/Runtime": "Messages Model Dispatch FoundationEssentials Glibc Synchronization",
     "4-Services/Workflows":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck Glibc",
+    "4-Services/InnerLoops": "Storage Protobuf TemporalMessages EngineMessages ProtoJSON Engine",
     "4-Services/Features":
-        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows",
+        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows InnerLoops",
     "4-Services/Migrations":
         "Raft Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows",
     "4-Services/Node":
@@ -121,8 +123,8 @@ func module(_ folder: String, _ allowed: String) -> Target {
         return program(name, path, allowed)
     }
     let common = ["Base": "", "Telemetry": "Base "][module] ?? "Base Telemetry "
-    let name = targetName(module)
-    return .target(name: name, dependencies: dependencies(common + allowed), path: path, swiftSettings: strict)
+    return .target(
+        name: targetName(module), dependencies: dependencies(common + allowed), path: path, swiftSettings: strict)
 }
 
 func test(_ module: String, _ others: String) -> Target {
@@ -254,28 +256,42 @@ if let module = Context.environment["RAFTORAL_QUICK"] {
     }
 }
 
-// `make test` only: a release build with assertions, whose tests and programs are not optimized. The simulator and the
-// nodes of the tests would be too slow in a debug build.
-if Context.environment["RAFTORAL_OPTIMIZE"] != nil {
-    // The simulator spends most of its time in these. The others are optimized for size, which compiles faster.
-    let fastest = ["Base", "Raft", "Storage", "Transport", "Protobuf"].map(targetName)
-    // The tests spend little time in these, which compile in a third of the time without optimization.
-    let unoptimized = [
-        "OperatorMessages", "ClientCommands", "Transfer", "Arguments", "ClusterClient", "Web", "Audit", "Features",
-        "Auditor", "Simulator", "Archive", "ObjectStores", "Access",
-    ].map(targetName)
-    for target in package.targets {
-        let isLibrary = target.type == .regular && target.path?.hasPrefix("Sources/") == true
-        let optimization = fastest.contains(target.name) ? "-O" : "-Osize"
-        let isOptimized = isLibrary && !unoptimized.contains(target.name)
-        let flags = isOptimized ? [optimization, "-assert-config", "Debug"] : ["-Onone"]
-        target.swiftSettings? += [.define("DEBUG"), .unsafeFlags(flags + ["-enable-testing", "-disable-cmo"])]
-    }
+// A release build optimizes a module as far as the profiles of workflows, steps and imports justify. `-Osize` compiles in three
+// quarters of the time of `-O`, and `-Onone` in a third. The loops of Features stand in InnerLoops.
+let small = [
+    "Storage", "Reactor", "Messages", "OperatorMessages", "Access", "ObjectStores", "ClusterClient", "Router",
+    "Archive",
+    "Web", "Audit", "InnerLoops", "Migrations", "Node", "Raftoral", "Transfer",
+]
+let unoptimized = ["Features", "Arguments", "ClientCommands", "CommandLine"]
+
+// `make test` only: a release build with assertions. The simulator and the nodes of the tests would be too slow in a debug build.
+let isForTests = Context.environment["RAFTORAL_OPTIMIZE"] != nil
+// The simulator spends most of its time in these.
+let fastestInTests = ["Base", "Raft", "Storage", "Transport", "Protobuf"]
+let unoptimizedInTests = [
+    "OperatorMessages", "Transfer", "ClusterClient", "Web", "Audit", "InnerLoops", "Migrations", "Auditor", "Simulator",
+    "SimulatorCommand", "Archive", "ObjectStores", "Access",
+]
+// `make simulate` only.
+let isForSeeds = Context.environment["RAFTORAL_SIMULATE"] != nil
+
+func optimization(_ path: String) -> String {
+    let module = moduleName(path)
+    // Swift 6.3.1 crashes when it optimizes the simulator's async functions, and seeds spend little time there.
+    if isForSeeds { return module == "Simulator" ? "-Onone" : "-O" }
+    if unoptimized.contains(module) { return "-Onone" }
+    guard isForTests else { return small.contains(module) ? "-Osize" : "-O" }
+    if !path.hasPrefix("Sources/") || unoptimizedInTests.contains(module) { return "-Onone" }
+    return fastestInTests.contains(module) ? "-O" : "-Osize"
 }
 
-// `make simulate` only: Swift 6.3.1 crashes when it optimizes the simulator's async functions, and seeds spend little time there.
-if Context.environment["RAFTORAL_SIMULATE"] != nil {
-    package.targets.first { $0.name == targetName("Simulator") }?.swiftSettings? += [.unsafeFlags(["-Onone"])]
+for target in package.targets {
+    target.swiftSettings? += [.unsafeFlags([optimization(target.path ?? "")], .when(configuration: .release))]
+    guard isForTests else { continue }
+    target.swiftSettings? += [
+        .define("DEBUG"), .unsafeFlags(["-assert-config", "Debug", "-enable-testing", "-disable-cmo"]),
+    ]
 }
 
 // `make fuzz` only: libFuzzer brings its own `main`, so that nothing else can be built with it.

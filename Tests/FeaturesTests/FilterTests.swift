@@ -1,6 +1,7 @@
 import RaftoralTemporalMessages
 import XCTest
 
+@testable import RaftoralInnerLoops
 @testable import RaftoralFeatures
 
 final class FilterTests: XCTestCase {

@@ -6,6 +6,7 @@ import RaftoralStorageTesting
 import RaftoralTemporalMessages
 import XCTest
 
+@testable import RaftoralInnerLoops
 @testable import RaftoralEngine
 @testable import RaftoralFeatures
 @testable import RaftoralWorkflows

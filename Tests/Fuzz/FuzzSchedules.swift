@@ -1,3 +1,4 @@
+import RaftoralInnerLoops
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralFeatures

@@ -1,3 +1,4 @@
+import RaftoralInnerLoops
 import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
@@ -84,7 +85,7 @@ extension WaitSurvey {
         let bytes = event?.parts(EventField.userMetadata).last?.bytes(Self.summaryField) ?? []
         guard let summary = try? Temporal.Payload(decoding: Array(bytes)),
             summary.metadata["encoding"] == Array("json/plain".utf8),
-            case .text(let text)? = AttributeIndex.values(of: summary).first?.1
+            case .text(let text)? = IndexedValues.values(of: summary).first?.1
         else { return "" }
         return text.firstLine
     }

@@ -1,3 +1,4 @@
+import RaftoralInnerLoops
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
@@ -81,13 +82,7 @@ final class NexusDispatcher: EffectJob {
     // MARK: - Following the group
 
     func handle(_ effects: [ExecutionEffect]) {
-        let isOfInterest = effects.contains { effect in
-            switch effect {
-            case .nexusChanged, .ownershipChanged: true
-            default: false
-            }
-        }
-        guard isOfInterest || engine.endpoints.key != nil else { return }
+        guard effects.concernNexus || engine.endpoints.key != nil else { return }
         follow()
         guard term > 0 else { return }
         for case .ownershipChanged in effects { followOwnership() }

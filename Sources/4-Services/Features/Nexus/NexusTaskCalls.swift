@@ -1,3 +1,4 @@
+import RaftoralInnerLoops
 import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralTemporalMessages

@@ -1,3 +1,4 @@
+import RaftoralInnerLoops
 import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
@@ -37,7 +38,7 @@ enum FailureIndex {
 
     private static func add(_ run: LogIndex, _ state: ExecutionState, to database: StateDatabase) throws(StorageError) {
         guard let ending = try RunEnding(of: run, state, database), let group = ending.group else { return }
-        let rows: [(AttributeIndex.Form, String)] = [
+        let rows: [(IndexedValues.Form, String)] = [
             (.string, group), (.failureMessage, ending.failure.failureMessage),
         ]
         for (form, value) in rows {
@@ -56,7 +57,7 @@ enum FailureIndex {
         let lacking: SQL = """
             SELECT run FROM run_states AS r INDEXED BY states_by_status
             WHERE namespace IN (SELECT namespace FROM run_counts) AND status IN (3, 7) AND NOT EXISTS (SELECT 1 FROM run_attributes
-            WHERE run = r.run AND name = \(.text(attribute)) AND form = \(AttributeIndex.Form.failureMessage.rawValue))
+            WHERE run = r.run AND name = \(.text(attribute)) AND form = \(IndexedValues.Form.failureMessage.rawValue))
             """
         let runs = try database.all(lacking.text, lacking.values) { LogIndex($0.number(0)) }
         let reader = RunReader(database, group: .firstWorkflows)

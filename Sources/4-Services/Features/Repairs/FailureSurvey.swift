@@ -1,3 +1,4 @@
+import RaftoralInnerLoops
 import RaftoralBase
 import RaftoralEngine
 import RaftoralMessages
@@ -34,7 +35,7 @@ struct FailureSurvey {
     {
         let all: SQL = """
             FROM run_attributes AS a INDEXED BY attributes_by_value
-            WHERE namespace = \(Int64(namespace)) AND name = \(.text(FailureIndex.attribute)) AND form = \(AttributeIndex.Form.string.rawValue)
+            WHERE namespace = \(Int64(namespace)) AND name = \(.text(FailureIndex.attribute)) AND form = \(IndexedValues.Form.string.rawValue)
             """
         for id in try groupIDs(all, in: namespace) {
             var rows: SQL = "\(all) AND value = \(.text(id)) AND closed_ms >= \(expiry)"
@@ -72,7 +73,7 @@ struct FailureSurvey {
             sql: """
                 SELECT value FROM (SELECT run FROM run_states INDEXED BY states_by_status WHERE namespace = \(Int64(namespace)) AND status = 3
                 ORDER BY closed_ms DESC LIMIT \(countMax)) CROSS JOIN run_attributes USING (run) WHERE name = \(.text(FailureIndex.attribute))
-                AND form = \(AttributeIndex.Form.string.rawValue)
+                AND form = \(IndexedValues.Form.string.rawValue)
                 """
         ) { ids.append($0.text(0)) }
         return Set(ids).ordered()
@@ -110,7 +111,7 @@ struct FailureSurvey {
         let sql: SQL = """
             SELECT m.value, count(*) FROM (SELECT run \(rows) ORDER BY closed_ms DESC LIMIT \(runCount)) AS c
             CROSS JOIN run_attributes AS m ON m.run = c.run
-            WHERE m.name = \(.text(FailureIndex.attribute)) AND m.form = \(AttributeIndex.Form.failureMessage.rawValue)
+            WHERE m.name = \(.text(FailureIndex.attribute)) AND m.form = \(IndexedValues.Form.failureMessage.rawValue)
             GROUP BY m.value ORDER BY 2 DESC, 1 LIMIT \(Int64(Self.listedMessageCountMax))
             """
         return try database.all(sql.text, sql.values) { row in

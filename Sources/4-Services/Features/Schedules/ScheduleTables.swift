@@ -1,3 +1,4 @@
+import RaftoralInnerLoops
 import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
@@ -85,7 +86,7 @@ enum ScheduleTables {
         var fields = schedule.definition.searchAttributes?.indexedFields ?? [:]
         fields[pausedAttribute] = .init(data: Array("\(schedule.progress.state.paused)".utf8))
         for (name, payload) in fields.ordered(by: { $0.key < $1.key }) {
-            for (form, value) in AttributeIndex.values(of: payload) {
+            for (form, value) in IndexedValues.values(of: payload) {
                 try database.execute(
                     "INSERT OR IGNORE INTO schedule_attributes VALUES (?, ?, ?, ?)", key, .text(name),
                     .integer(form.rawValue), value)

@@ -1,3 +1,4 @@
+import RaftoralInnerLoops
 import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
@@ -7,17 +8,6 @@ import RaftoralWorkflows
 
 /// The search attributes of all runs, one row for each value. The rows depend on the run alone, not on what is registered.
 enum AttributeIndex: RunIndex {
-    /// Stored: the numbers must not change.
-    enum Form: Int64, Sendable {
-        case string, number, bool
-        /// Microseconds since 1970, beside each string that is a time.
-        case time
-        /// Beside a string of the type Text.
-        case word
-        /// Beside the id of a failure group.
-        case failureMessage
-    }
-
     static var tables: Tables {
         // `value` has no affinity, so that the string '1' stays a string. The index ends in `run`, the rest of the key.
         var tables = Tables(
@@ -32,8 +22,8 @@ enum AttributeIndex: RunIndex {
             try database.run(
                 """
                 CREATE VIEW execution_attributes AS SELECT
-                    run, name, iif(form = \(Form.bool.rawValue), iif(value, 'true', 'false'), value) AS value
-                    FROM run_attributes WHERE form <= \(Form.bool.rawValue) AND name != '\(FailureIndex.attribute)';
+                    run, name, iif(form = \(IndexedValues.Form.bool.rawValue), iif(value, 'true', 'false'), value) AS value
+                    FROM run_attributes WHERE form <= \(IndexedValues.Form.bool.rawValue) AND name != '\(FailureIndex.attribute)';
                 """)
         }
         tables.descriptionRemoval = "DROP VIEW IF EXISTS execution_attributes;"
@@ -46,53 +36,24 @@ enum AttributeIndex: RunIndex {
         _ run: LogIndex, from old: ExecutionState?, to new: ExecutionState, in database: StateDatabase
     ) throws(StorageError) {
         try FailureIndex.update(run, from: old, to: new, in: database)
-        let before = old?.listedAttributes?.indexedFields ?? [:]
-        let after = new.listedAttributes?.indexedFields ?? [:]
-        guard !before.isEmpty || !after.isEmpty else { return }
+        let (before, after) = (old?.listedAttributes, new.listedAttributes)
+        guard before?.indexedFields.isEmpty == false || after?.indexedFields.isEmpty == false else { return }
         let (run, end) = (StateValue.index(run), StateValue.integer(new.listedEndMilliseconds))
-        func changed(_ fields: [String: Temporal.Payload], from others: [String: Temporal.Payload]) -> [(
-            key: String, value: Temporal.Payload
-        )] {
-            fields.filter { others[$0.key]?.data != $0.value.data || others[$0.key]?.metadata != $0.value.metadata }
-                .ordered { $0.key < $1.key }
-        }
-        for (name, _) in changed(before, from: after) {
+        try IndexedValues.forEachChanged(of: before, in: after) { (name) throws(StorageError) in
             try database.execute("DELETE FROM run_attributes WHERE run = ? AND name = ?", run, .text(name))
         }
         if let old, old.listedEndMilliseconds != new.listedEndMilliseconds {
             try database.execute("UPDATE run_attributes SET closed_ms = ? WHERE run = ?", end, run)
         }
-        for (name, payload) in changed(after, from: before) {
-            for (form, value) in values(of: payload) {
-                try database.execute(
-                    "INSERT OR IGNORE INTO run_attributes VALUES (?, ?, ?, ?, ?, ?)", run, .text(name),
-                    .integer(form.rawValue), value, .int(new.section), end)
-            }
+        try IndexedValues.forEachNew(in: after, since: before) { (name, form, value) throws(StorageError) in
+            try database.execute(
+                "INSERT OR IGNORE INTO run_attributes VALUES (?, ?, ?, ?, ?, ?)", run, .text(name),
+                .integer(form.rawValue), value, .int(new.section), end)
         }
     }
 
     static func remove(_ run: LogIndex, in database: StateDatabase) throws(StorageError) {
         try database.execute("DELETE FROM run_attributes WHERE run = ?", .index(run))
-    }
-
-    static func values(of payload: Temporal.Payload) -> [(Form, StateValue)] {
-        (SearchAttributeValue(payload.data)?.scalars ?? []).flatMap { scalar -> [(Form, StateValue)] in
-            switch scalar {
-            case .bool(let value): return [(.bool, .integer(value ? 1 : 0))]
-            case .integer(let number): return [(.number, .integer(number))]
-            case .fraction(let number): return [(.number, .real(number))]
-            case .text(let escaped):
-                let text = SearchAttributeValue.unescaped(escaped)
-                var values: [(Form, StateValue)] = [(.string, .text(text))]
-                if let time = SearchAttributeValue.microseconds(escaped) { values.append((.time, .integer(time))) }
-                if payload.statedType == .text { values += words(of: text).map { (.word, $0) } }
-                return values
-            }
-        }
-    }
-
-    static func words(of text: String) -> [StateValue] {
-        text.lowercased().split { !$0.isLetter && !$0.isNumber }.map { .text(String($0)) }
     }
 
     // MARK: - Names in use

@@ -1,3 +1,4 @@
+import RaftoralInnerLoops
 import RaftoralBase
 import RaftoralEngine
 import RaftoralStorage
@@ -36,7 +37,7 @@ struct Term: Sendable {
         case shown(String, Test)
         case hasAttribute(String)
         /// One of its values passes the test for its form. A run without a list has an empty one.
-        case attribute(String, [(form: AttributeIndex.Form, test: Test)], isList: Bool)
+        case attribute(String, [(form: IndexedValues.Form, test: Test)], isList: Bool)
     }
 
     let subject: Subject
@@ -115,7 +116,7 @@ extension FilterSyntax.Comparison {
     }
 
     private func tests(for type: Temporal.IndexedValueType?) throws(FilterProblem) -> [(
-        form: AttributeIndex.Form, test: Test
+        form: IndexedValues.Form, test: Test
     )] {
         switch type {
         case .keyword, .keywordList: return [(.string, try test(\.string))]
@@ -128,7 +129,7 @@ extension FilterSyntax.Comparison {
         guard operation != .startsWith else { return [(.string, try test(\.string))] }
         if literals.allSatisfy({ $0.string != nil }) {
             if let test = try? test({ $0.exactTime.map(StateValue.integer) }) { return [(.time, test)] }
-            var tests: [(form: AttributeIndex.Form, test: Test)] = [(.string, try test(\.string))]
+            var tests: [(form: IndexedValues.Form, test: Test)] = [(.string, try test(\.string))]
             guard operation == .equal else { return tests }
             if let test = try? test(\.bool) { tests.append((.bool, test)) }
             return tests + [(.word, words)]
@@ -139,7 +140,7 @@ extension FilterSyntax.Comparison {
 
     private var words: Test {
         guard case .text(let text)? = literals.first else { return .oneOf([]) }
-        return .oneOf(AttributeIndex.words(of: text))
+        return .oneOf(IndexedValues.words(of: text))
     }
 
     private func test(_ convert: (FilterSyntax.Literal) -> StateValue?) throws(FilterProblem) -> Test {
@@ -228,17 +229,5 @@ extension FilterSyntax.Literal {
             default: false
             }
         }
-    }
-
-    /// `1h30m` and `1.5s` as in Go, `2d`, `01:30:00`, or digits alone.
-    static func nanoseconds(_ text: String) -> Int64? {
-        if let count = Int64(text) { return count }
-        let clock = text.split(separator: ":", omittingEmptySubsequences: false)
-        let written = clock.count == 3 ? "\(clock[0])h\(clock[1])m\(clock[2])s"[...] : text[...]
-        let units: [Substring: Double] = [
-            "ns": 1, "us": 1e3, "µs": 1e3, "ms": 1e6, "s": 1e9, "m": 60e9, "h": 3_600e9, "d": 86_400e9,
-        ]
-        guard let terms = DurationTerm.all(in: written, units: units) else { return nil }
-        return Int64(exactly: terms.reduce(0) { $0 + $1.length }.rounded())
     }
 }

@@ -1,3 +1,4 @@
+import RaftoralInnerLoops
 import RaftoralBase
 import RaftoralMessages
 import RaftoralStorage
@@ -89,7 +90,7 @@ struct IDSearch {
             sql:
                 "SELECT DISTINCT type FROM run_counts WHERE namespace = \(search.namespace) AND \(contains("type")) LIMIT \(Int64(Self.suggestionCountMax))"
         ) { types.append("WorkflowType = \(Explanation.quoted($0.text(0)))") }
-        var values: [(form: AttributeIndex.Form, value: StateValue, literal: String)] = [
+        var values: [(form: IndexedValues.Form, value: StateValue, literal: String)] = [
             (.string, .text(text), Explanation.quoted(text))
         ]
         if let number = Int64(text) { values.append((.number, .integer(number), "\(number)")) }

@@ -1,3 +1,4 @@
+import RaftoralInnerLoops
 import RaftoralStorage
 import RaftoralWorkflows
 

@@ -1,3 +1,4 @@
+import RaftoralInnerLoops
 import RaftoralBase
 import RaftoralEngine
 import RaftoralStorage
@@ -27,7 +28,7 @@ enum ShownAttributes {
             let list = run.shownSearchAttributes?.indexedFields[name]
         else { return false }
         let wanted = values.split(separator: separator, omittingEmptySubsequences: false).dropFirst()
-        return AttributeIndex.values(of: list).contains { _, value in
+        return IndexedValues.values(of: list).contains { _, value in
             guard case .text(let text) = value else { return false }
             return values.isEmpty || wanted.contains { $0.elementsEqual(text.utf8) }
         }

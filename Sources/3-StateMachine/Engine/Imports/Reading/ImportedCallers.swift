@@ -32,7 +32,8 @@ enum ImportedCallers {
                 let changed = change(content)
                 FieldWriter.append(to: &result) { $0.bytes(number, changed) }
             } else {
-                result += rest.dropLast(fields.leftByteCount)
+                // `dropLast` would be that of `Sequence` here, which copies byte by byte.
+                result += rest[..<(rest.endIndex - fields.leftByteCount)]
             }
             rest = rest.suffix(fields.leftByteCount)
         }

@@ -17,8 +17,8 @@ package struct ScheduleTimes {
 
     package var leftStepCount = stepCountMax
     /// The times and triggers that the entry has taken. The schedule has to account for each.
-    var takenCount: Int64 = 0
-    let rules: Rules
+    package var takenCount: Int64 = 0
+    package let rules: Rules
     private let calendars: [CalendarPattern]
     /// What each calendar has answered last.
     private var found: [(from: Int64, time: Int64)]

@@ -5,7 +5,7 @@ import RaftoralTemporalMessages
 extension Temporal.StructuredCalendarSpec {
     /// Temporal's ranges have no word for `L`, the last day of the month. It becomes one calendar for each length of a month, which
     /// every SDK can read from a description and send back in an update.
-    static func calendars(_ text: Temporal.CalendarSpec) throws(SpecProblem) -> [Self] {
+    package static func calendars(_ text: Temporal.CalendarSpec) throws(SpecProblem) -> [Self] {
         let days = text.dayOfMonth.filter { !$0.isWhitespace }.split(separator: ",", omittingEmptySubsequences: false)
         let others = days.filter { $0 != "L" && $0 != "l" }
         guard others.count < days.count, !others.contains("") else { return [try Self(text)] }
@@ -37,7 +37,7 @@ extension Temporal.StructuredCalendarSpec {
         for field in CalendarField.all { self[keyPath: field.ranges] = try field.parse(text[keyPath: field.text]) }
     }
 
-    func checked() throws(SpecProblem) -> Self {
+    package func checked() throws(SpecProblem) -> Self {
         var calendar = self
         for field in CalendarField.all {
             calendar[keyPath: field.ranges] = try self[keyPath: field.ranges].map(field.checked)
@@ -48,16 +48,16 @@ extension Temporal.StructuredCalendarSpec {
 
 /// `CRON_TZ=Europe/Berlin 30 6 * * MON # comment`, with a year as the 6th field or with 7 fields from the second to the year;
 /// `@daily` and the like; `@every 90m/10m`.
-struct CronString {
-    enum Times {
+package struct CronString {
+    package enum Times {
         case calendars([Temporal.StructuredCalendarSpec])
         case interval(Temporal.IntervalSpec)
     }
 
-    let zone: String
-    let times: Times
+    package let zone: String
+    package let times: Times
 
-    init(_ text: String) throws(SpecProblem) {
+    package init(_ text: String) throws(SpecProblem) {
         let code = text.prefix { $0 != "#" }
         let words = CronWords(code)
         let fields = words.fields

@@ -4,11 +4,11 @@ import RaftoralTemporalMessages
 
 extension Temporal.ScheduleSpec {
     /// Calendars, cron strings and intervals of one schedule.
-    static let partCountMax = 200
+    package static let partCountMax = 200
     /// Excluded calendars of one schedule.
-    static let exclusionCountMax = 1_000
+    package static let exclusionCountMax = 1_000
     /// The specification of one schedule.
-    static let byteCountMax = 64 << 10
+    package static let byteCountMax = 64 << 10
 
     /// As it is stored and shown: only structured calendars and intervals, with their defaults.
     package func canonical() throws(SpecProblem) -> Self {
@@ -73,13 +73,13 @@ extension Temporal.IntervalSpec {
 }
 
 extension Temporal.Duration {
-    var isNegative: Bool { seconds < 0 || nanos < 0 }
+    package var isNegative: Bool { seconds < 0 || nanos < 0 }
 }
 
 extension Temporal.Timestamp {
     /// Rounded down, within the years that schedules have.
-    var scheduleSeconds: Int64 { min(max(seconds, 0), TimeZoneRules.endSeconds - 1) }
+    package var scheduleSeconds: Int64 { min(max(seconds, 0), TimeZoneRules.endSeconds - 1) }
 
     /// The last whole second before it.
-    var secondsBefore: Int64 { max(0, scheduleSeconds - (nanos > 0 ? 0 : 1)) }
+    package var secondsBefore: Int64 { max(0, scheduleSeconds - (nanos > 0 ? 0 : 1)) }
 }

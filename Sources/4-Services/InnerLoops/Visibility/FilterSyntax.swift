@@ -1,22 +1,26 @@
+import RaftoralBase
+
 /// Why a filter is refused. The three kinds and their first words are those of Temporal's server.
-struct FilterProblem: Error, Equatable {
-    let reason: String
+package struct FilterProblem: Error, Equatable {
+    package let reason: String
 
-    static func malformed(_ text: String) -> Self { Self(reason: "malformed SQL query: " + text) }
-    static func unsupported(_ text: String) -> Self { Self(reason: "operation is not supported: " + text) }
-    static func invalid(_ text: String) -> Self { Self(reason: "invalid expression: " + text) }
+    package init(reason: String) { self.reason = reason }
 
-    var message: String { "invalid query: " + reason }
+    package static func malformed(_ text: String) -> Self { Self(reason: "malformed SQL query: " + text) }
+    package static func unsupported(_ text: String) -> Self { Self(reason: "operation is not supported: " + text) }
+    package static func invalid(_ text: String) -> Self { Self(reason: "invalid expression: " + text) }
+
+    package var message: String { "invalid query: " + reason }
 }
 
 /// Terms joined by AND and OR. NOT is part of a term.
-enum Logic<Term: Sendable>: Sendable {
+package enum Logic<Term: Sendable>: Sendable {
     case term(Term)
     /// Without parts it always holds.
     case all([Logic])
     case any([Logic])
 
-    var terms: [Term] {
+    package var terms: [Term] {
         switch self {
         case .term(let term): [term]
         case .all(let parts), .any(let parts): parts.flatMap(\.terms)
@@ -24,17 +28,17 @@ enum Logic<Term: Sendable>: Sendable {
     }
 
     /// The parts that must all hold.
-    var conjuncts: [Logic] { if case .all(let parts) = self { parts } else { [self] } }
-    var disjuncts: [Logic] { if case .any(let parts) = self { parts } else { [self] } }
+    package var conjuncts: [Logic] { if case .all(let parts) = self { parts } else { [self] } }
+    package var disjuncts: [Logic] { if case .any(let parts) = self { parts } else { [self] } }
 
-    var levelCount: Int {
+    package var levelCount: Int {
         switch self {
         case .term: 0
         case .all(let parts), .any(let parts): 1 + (parts.map(\.levelCount).max() ?? 0)
         }
     }
 
-    func map<Other>(_ transform: (Term) throws(FilterProblem) -> Other) throws(FilterProblem) -> Logic<Other> {
+    package func map<Other>(_ transform: (Term) throws(FilterProblem) -> Other) throws(FilterProblem) -> Logic<Other> {
         switch self {
         case .term(let term): .term(try transform(term))
         case .all(let parts): .all(try parts.map { part throws(FilterProblem) in try part.map(transform) })
@@ -42,7 +46,7 @@ enum Logic<Term: Sendable>: Sendable {
         }
     }
 
-    func holds(_ test: (Term) -> Bool) -> Bool {
+    package func holds(_ test: (Term) -> Bool) -> Bool {
         switch self {
         case .term(let term): test(term)
         case .all(let parts): parts.allSatisfy { $0.holds(test) }
@@ -54,15 +58,15 @@ enum Logic<Term: Sendable>: Sendable {
 /// The filter of a list as it is written: comparisons joined by AND, OR, NOT and parentheses. Names have no types yet.
 ///
 ///     WorkflowType = 'order' AND (ExecutionStatus = 'Running' OR StartTime > '2026-01-01T00:00:00Z')
-struct FilterSyntax: Sendable {
-    enum Literal: Sendable {
+package struct FilterSyntax: Sendable {
+    package enum Literal: Sendable {
         case text(String)
         case integer(Int64)
         case fraction(Double)
         case bool(Bool)
     }
 
-    enum Operator: String, Sendable {
+    package enum Operator: String, Sendable {
         case equal = "="
         case less = "<"
         case lessOrEqual = "<="
@@ -75,29 +79,29 @@ struct FilterSyntax: Sendable {
         case isSet = "IS NOT NULL"
     }
 
-    struct Comparison: Sendable {
-        let name: String
-        let operation: Operator
-        let literals: [Literal]
-        let isNegated: Bool
+    package struct Comparison: Sendable {
+        package let name: String
+        package let operation: Operator
+        package let literals: [Literal]
+        package let isNegated: Bool
     }
 
     /// The filter of a list.
-    static let byteCountMax = 16 << 10
+    package static let byteCountMax = 16 << 10
     /// Comparisons in the filter of a list. SQLite bounds the height of an expression.
-    static let comparisonCountMax = 800
+    package static let comparisonCountMax = 800
     /// Levels of AND within OR within AND in the filter of a list. The stack of SQLite's parser has 100 entries.
-    static let levelCountMax = 20
+    package static let levelCountMax = 20
     /// Parentheses within each other in the filter of a list. Each takes some of the stack.
-    static let parenthesisCountMax = 100
+    package static let parenthesisCountMax = 100
 
-    private(set) var root = Logic<Comparison>.all([])
-    private(set) var isGroupedByStatus = false
+    package private(set) var root = Logic<Comparison>.all([])
+    package private(set) var isGroupedByStatus = false
 
     /// The filter that every run passes.
-    init() {}
+    package init() {}
 
-    init(_ text: String) throws(FilterProblem) {
+    package init(_ text: String) throws(FilterProblem) {
         guard text.utf8.count <= Self.byteCountMax else {
             throw .invalid("it has more than \(Self.byteCountMax) bytes")
         }
@@ -282,7 +286,7 @@ private struct Parser {
 }
 
 extension FilterSyntax.Literal: CustomStringConvertible {
-    init?(number text: String) {
+    package init?(number text: String) {
         if let integer = Int64(text) {
             self = .integer(integer)
         } else if let fraction = Double(text), fraction.isFinite {
@@ -292,12 +296,24 @@ extension FilterSyntax.Literal: CustomStringConvertible {
         }
     }
 
-    var description: String {
+    package var description: String {
         switch self {
         case .text(let text): "'\(text.prefix(100))'"
         case .integer(let number): "\(number)"
         case .fraction(let number): "\(number)"
         case .bool(let value): "\(value)"
         }
+    }
+
+    /// `1h30m` and `1.5s` as in Go, `2d`, `01:30:00`, or digits alone.
+    package static func nanoseconds(_ text: String) -> Int64? {
+        if let count = Int64(text) { return count }
+        let clock = text.split(separator: ":", omittingEmptySubsequences: false)
+        let written = clock.count == 3 ? "\(clock[0])h\(clock[1])m\(clock[2])s"[...] : text[...]
+        let units: [Substring: Double] = [
+            "ns": 1, "us": 1e3, "µs": 1e3, "ms": 1e6, "s": 1e9, "m": 60e9, "h": 3_600e9, "d": 86_400e9,
+        ]
+        guard let terms = DurationTerm.all(in: written, units: units) else { return nil }
+        return Int64(exactly: terms.reduce(0) { $0 + $1.length }.rounded())
     }
 }

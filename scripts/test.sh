@@ -83,7 +83,7 @@ python_tests() {
     local python
     python=$(scripts/venv.sh) || return 1
     RAFTORAL="$bin/raftoral" "$python" -m pytest Tests/Python -q --durations 10 \
-        -n "${TEST_JOBS:-$((5 * cores))}" --dist loadfile --no-loadscope-reorder --max-worker-restart 0 |
+        -n "${TEST_JOBS:-$((4 * cores))}" --dist loadfile --no-loadscope-reorder --max-worker-restart 0 |
         tee "$part_logs/python.log"
 }
 

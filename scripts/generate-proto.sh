@@ -116,6 +116,14 @@ place "$fresh" SDKs/Python/raftoral/_wire messages.binpb
 "$(scripts/venv.sh Examples)" -B scripts/generators/sdk_stub.py "$fresh/messages.binpb" >"$fresh/schema_types.pyi"
 place "$fresh" SDKs/Python/raftoral/_wire schema_types.pyi
 
+# The names that the SDKs and the server share.
+python3 -B scripts/generators/function_names.py python >"$fresh/names.py"
+place "$fresh" SDKs/Python/raftoral/_wire names.py
+python3 -B scripts/generators/function_names.py typescript >"$fresh/names.ts"
+place "$fresh" SDKs/TypeScript/src/wire names.ts
+python3 -B scripts/generators/function_names.py swift >"$fresh/SDKName.swift"
+place "$fresh" Sources/1-Foundations/Base/Generated SDKName.swift
+
 # What server reflection serves: the descriptions of all services, as one FileDescriptorSet.
 protoc --proto_path=proto --proto_path=proto/temporal --include_imports --descriptor_set_out="$fresh/descriptors.bin" raftoral.proto \
     diagnosis.proto groups.proto sign_in.proto transfer.proto export.proto lists.proto workflowservice.proto operatorservice.proto \

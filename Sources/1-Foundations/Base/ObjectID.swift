@@ -2,7 +2,7 @@
 ///
 /// In the key, `%` is written as `%25` and `/` as `%2F`. No other escape is valid, so each key has exactly one id.
 package struct ObjectID: Sendable {
-    package static let prefix = "raftoral/object/"
+    package static let prefix = SDKName.objectPrefix
     /// The key of an object, in UTF-8.
     package static let objectKeyByteCountMax = 256
     private static let slash = UInt8(ascii: "/")

@@ -3,7 +3,7 @@ public enum Version {
 
     /// Rises by one with each kind of command, message or record that older programs cannot read. What came with a level
     /// is used only once every member of the cluster has announced that level.
-    public static let protocolLevel: UInt32 = 10
+    public static let protocolLevel: UInt32 = 11
 
     /// The *floor*: the lowest level at which this program serves. Below it, a node applies its log, serves the membership and
     /// backups, and raises the level once all members know it.
@@ -18,6 +18,9 @@ public enum Version {
     /// Adds repairs, entries with two times, and corrected results.
     package static let guaranteesLevel: UInt32 = 9
 
-    /// Adds steps that pause, and objects. It is released, so a further correction needs level 11.
+    /// Adds steps that pause, and objects.
     package static let applicationsLevel: UInt32 = 10
+
+    /// Adds ends that compensate, and ids that stand for one request.
+    package static let contractLevel: UInt32 = 11
 }

@@ -15997,7 +15997,7 @@ const ProtobufCMessageDescriptor raftoral__get_worker_limits_request__descriptor
   (ProtobufCMessageInit) raftoral__get_worker_limits_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_worker_limits_response__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__get_worker_limits_response__field_descriptors[10] =
 {
   {
     "history_events",
@@ -16083,8 +16083,47 @@ static const ProtobufCFieldDescriptor raftoral__get_worker_limits_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "compensates_timeouts",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetWorkerLimitsResponse, compensates_timeouts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delays_children",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetWorkerLimitsResponse, delays_children),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "finds_mistakes",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetWorkerLimitsResponse, finds_mistakes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_worker_limits_response__field_indices_by_name[] = {
+  7,   /* field[7] = compensates_timeouts */
+  8,   /* field[8] = delays_children */
+  9,   /* field[9] = finds_mistakes */
   5,   /* field[5] = finishes_steps */
   6,   /* field[6] = has_objects */
   1,   /* field[1] = history_bytes */
@@ -16096,7 +16135,7 @@ static const unsigned raftoral__get_worker_limits_response__field_indices_by_nam
 static const ProtobufCIntRange raftoral__get_worker_limits_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__get_worker_limits_response__descriptor =
 {
@@ -16106,7 +16145,7 @@ const ProtobufCMessageDescriptor raftoral__get_worker_limits_response__descripto
   "Raftoral__GetWorkerLimitsResponse",
   "raftoral",
   sizeof(Raftoral__GetWorkerLimitsResponse),
-  7,
+  10,
   raftoral__get_worker_limits_response__field_descriptors,
   raftoral__get_worker_limits_response__field_indices_by_name,
   1,  raftoral__get_worker_limits_response__number_ranges,

@@ -4929,8 +4929,14 @@ public struct GetWorkerLimitsResponse: WireMessage {
     public var finishesSteps: Bool
     /// The namespace takes calls of objects.
     public var hasObjects: Bool
+    /// The timeout of a function's run cancels it, so that its sagas compensate.
+    public var compensatesTimeouts: Bool
+    /// The header `raftoral-delay` delays any child, and not only a call of an object.
+    public var delaysChildren: Bool
+    /// The node is for development, so workers check for clocks, random values and changed data.
+    public var findsMistakes: Bool
 
-    public init(historyEvents: Int64 = 0, historyBytes: Int64 = 0, payloadBytes: Int64 = 0, takesStreams: Bool = false, pausesSteps: Bool = false, finishesSteps: Bool = false, hasObjects: Bool = false) {
+    public init(historyEvents: Int64 = 0, historyBytes: Int64 = 0, payloadBytes: Int64 = 0, takesStreams: Bool = false, pausesSteps: Bool = false, finishesSteps: Bool = false, hasObjects: Bool = false, compensatesTimeouts: Bool = false, delaysChildren: Bool = false, findsMistakes: Bool = false) {
         self.historyEvents = historyEvents
         self.historyBytes = historyBytes
         self.payloadBytes = payloadBytes
@@ -4938,6 +4944,9 @@ public struct GetWorkerLimitsResponse: WireMessage {
         self.pausesSteps = pausesSteps
         self.finishesSteps = finishesSteps
         self.hasObjects = hasObjects
+        self.compensatesTimeouts = compensatesTimeouts
+        self.delaysChildren = delaysChildren
+        self.findsMistakes = findsMistakes
     }
 }
 
@@ -4962,11 +4971,17 @@ extension GetWorkerLimitsResponse: ProtobufMessage {
             takesStreams: raw.pointee.takes_streams != 0,
             pausesSteps: raw.pointee.pauses_steps != 0,
             finishesSteps: raw.pointee.finishes_steps != 0,
-            hasObjects: raw.pointee.has_objects != 0)
+            hasObjects: raw.pointee.has_objects != 0,
+            compensatesTimeouts: raw.pointee.compensates_timeouts != 0,
+            delaysChildren: raw.pointee.delays_children != 0,
+            findsMistakes: raw.pointee.finds_mistakes != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.findsMistakes { writer.varint(10, self.findsMistakes ? 1 : 0) }
+        if self.delaysChildren { writer.varint(9, self.delaysChildren ? 1 : 0) }
+        if self.compensatesTimeouts { writer.varint(8, self.compensatesTimeouts ? 1 : 0) }
         if self.hasObjects { writer.varint(7, self.hasObjects ? 1 : 0) }
         if self.finishesSteps { writer.varint(6, self.finishesSteps ? 1 : 0) }
         if self.pausesSteps { writer.varint(5, self.pausesSteps ? 1 : 0) }

@@ -16,6 +16,7 @@ from pydantic_core import to_jsonable_python
 from .._errors import UsageError
 from .._wire import schema as pb
 from .._wire import values
+from .._wire.names import NOTES_KEY
 from .._wire.rules import STRICT, Rules
 from .._wire.stored.records import record_of
 from .agent_run import AgentRun, parsed
@@ -115,7 +116,7 @@ def _drawn(parser: Parser, own: dict[str, Any], names: list[str]) -> list[str]:
 
 
 def _taken(rules: Rules, parser: Parser, name: str, stored: list[str]) -> Any:
-    payload = pb.Payload(metadata={values.NOTES_KEY: stored[1].encode()} if stored[1] else {})
+    payload = pb.Payload(metadata={NOTES_KEY: stored[1].encode()} if stored[1] else {})
     values.put_json(stored[0].encode(), payload)
     # In any app, a tool must not act on other arguments.
     rules = rules if parser.is_output else STRICT

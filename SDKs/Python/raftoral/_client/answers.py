@@ -4,7 +4,8 @@ import re
 
 from .._errors import CallError, UsageError
 from .._wire import schema as pb
-from .._wire.values import ANSWER_NOTE, NOTES_KEY
+from .._wire.names import NOTES_KEY
+from .._wire.values import ANSWER_NOTE
 from .client import Client
 from .runs import stored_events
 from .writes import REPEAT, Write

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from .._errors import CallError, UsageError, log
 from .._wire import schema as pb
-from .._wire.flow_keys import KEY_ATTRIBUTE
+from .._wire.names import KEY_ATTRIBUTE
 from .client import Client
 
 # The largest limit, and the largest rate in attempts per second.

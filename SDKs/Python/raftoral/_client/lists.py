@@ -10,6 +10,7 @@ from typing import Any, Literal, TypeAlias
 from .._errors import CallError, UsageError
 from .._wire import schema as pb
 from .._wire.attributes import Attributes, conditions, unpack_attributes
+from .._wire.names import PROGRESS_MEMO
 from .._wire.pool import Method, Request, Response
 from .._wire.rules import FORMAT_2
 from .client import Client
@@ -43,7 +44,7 @@ def status_of(run: pb.WorkflowExecutionInfo) -> Status:
 
 
 def info_of(run: pb.WorkflowExecutionInfo) -> RunInfo:
-    status, progress = status_of(run), run.memo.fields.get("RaftoralProgress")
+    status, progress = status_of(run), run.memo.fields.get(PROGRESS_MEMO)
     return RunInfo(
         id=run.execution.workflow_id,
         status=status,

@@ -7,13 +7,12 @@ from typing import Any
 from .._errors import Mismatch, RunFailed, StepFailed
 from .._wire import schema as pb
 from .._wire.failures import ending, error_of
-from .._wire.names import STATE_NAME, STREAM_SIGNAL
+from .._wire.names import MAP_NAME, PAUSE_SOURCE, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL
 from .._wire.object_ids import is_call_id
 from . import progress
 from .context import Context
 from .formats import rules_of
 from .ids import well_formed
-from .maps.messages import MAP_NAME
 from .objects.context import ObjectContext
 from .operations import CancelRequest, Child, Step
 from .order import Order
@@ -23,10 +22,6 @@ from .signals import Signal
 from .state import Operation, changed
 from .waits import main_line
 
-# A worker sends it to get a workflow task in which it can refuse a wake-up from outside.
-WAKE_SIGNAL = "raftoral/wake"
-# A failure with this source asks the server to pause its step.
-PAUSE_SOURCE = "raftoral/pause"
 _SERVER_ATTRIBUTES = ("Temporal", "Raftoral", "BuildIds", "BinaryChecksums")
 
 # Gets the attributes and the id of an event.

@@ -10,24 +10,20 @@ from typing import Any, cast
 
 from .._wire import schema as pb
 from .._wire import values
-from .._wire.rules import FORMAT_2, PIN_MARKER, STRICT
+from .._wire.names import MAP_NAME, PIN_MARKER, SEEN_MARKER, UNFIT_MARKER, WAIT_MARKER, WAKE_SIGNAL
+from .._wire.rules import FORMAT_2, STRICT
 from .definitions import ClassDefinition, Definition
 from .draws import Moved
-from .events import HANDLERS, WAKE_SIGNAL, mismatch
+from .events import HANDLERS, mismatch
 from .formats import rules_of
 from .maps.batch import BatchFunction
-from .maps.messages import MAP_NAME
 from .objects.holder import Holder
 from .operations import Timer
 from .order import Order
 from .run import Run
-from .signals import UNFIT_MARKER
 from .state import changed, marker
-from .waits import WAIT_MARKER
 from .wakeups import Wakeup
 
-# Records what a workflow task has done without a command.
-_SEEN_MARKER = "raftoral/seen"
 _SCHEDULED = pb.EVENT_TYPE_WORKFLOW_TASK_SCHEDULED
 _STARTED = pb.EVENT_TYPE_WORKFLOW_TASK_STARTED
 _COMPLETED = pb.EVENT_TYPE_WORKFLOW_TASK_COMPLETED
@@ -124,7 +120,7 @@ def seen_marker(run: Run, held_count: int) -> pb.Command | None:
         return None
     packed = values.pack(seen)
     run.host.check_payload(packed, "the record of drawn values and received signals")
-    return marker(_SEEN_MARKER, seen=packed)
+    return marker(SEEN_MARKER, seen=packed)
 
 
 def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -> "_Audit | None":
@@ -153,7 +149,7 @@ def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -
         name, details = attributes.marker_name, attributes.details
         if "patch-data" in details:
             run.patches.learn(values.unpack(details["patch-data"]), event.event_id)
-        elif name == _SEEN_MARKER:
+        elif name == SEEN_MARKER:
             seen = values.unpack(details["seen"])
             run.draws.learn(seen, event.event_id)
             run.signals.learn(seen.get("signals", []), event.event_id)

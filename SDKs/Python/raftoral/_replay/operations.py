@@ -15,6 +15,7 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import ARGUMENTS_KEY
 from .._wire.messages import command, duration, field
+from .._wire.names import OWN_TIMEOUT_ENTRY, TICKET_ENCODING
 from .arguments import digest_of
 from .ids import well_formed
 from .state import Operation, RunState, shortened
@@ -31,7 +32,7 @@ _TYPE_FIELD = pb.Command(command_type=pb.COMMAND_TYPE_SCHEDULE_ACTIVITY_TASK).Se
 _EAGER_FIELD = _Schedule(request_eager_execution=True).SerializeToString()
 _TICKET_BYTE_COUNT = 8
 # The input of a step, which ends with the bytes of its ticket.
-_BLANK_INPUT = _Schedule(input={"payloads": [{"metadata": {"encoding": b"raftoral/ticket"}, "data": bytes(_TICKET_BYTE_COUNT)}]})
+_BLANK_INPUT = _Schedule(input={"payloads": [{"metadata": {"encoding": TICKET_ENCODING.encode()}, "data": bytes(_TICKET_BYTE_COUNT)}]})
 _INPUT_PREFIX = _BLANK_INPUT.SerializeToString()[:-_TICKET_BYTE_COUNT]
 # The application may seed the shared generator.
 _tickets = random.Random()
@@ -58,7 +59,7 @@ def _schedule(
         "initial_interval": duration(options.backoff),
         "maximum_interval": duration(max(options.backoff, options.backoff_max)),
         "maximum_attempts": options.attempts,
-        "non_retryable_error_types": [*choices, "RaftoralOnTimeout:wait"] if is_timed_by_worker else choices,
+        "non_retryable_error_types": [*choices, OWN_TIMEOUT_ENTRY] if is_timed_by_worker else choices,
     }
     return _Schedule(
         task_queue={"name": options.queue or queue}, retry_policy=retry, activity_type={"name": well_formed(name)},

@@ -3,9 +3,9 @@
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.messages import command
+from .._wire.names import PROGRESS_MEMO
 from .state import RunState
 
-PROGRESS_MEMO = "RaftoralProgress"
 # Its JSON. Each row of a list carries it.
 PROGRESS_BYTE_COUNT_MAX = 2 << 10
 

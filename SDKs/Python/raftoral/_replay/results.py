@@ -10,6 +10,7 @@ from typing import Any
 from .._errors import Unfit, UsageError
 from .._wire import schema as pb
 from .._wire import values
+from .._wire.names import NOTES_KEY
 from .._wire.rules import FORMAT_2, Rules
 from .state import RunState
 
@@ -22,7 +23,7 @@ def put(rules: Rules, value: object, payload: pb.Payload, hint: Any, what: str) 
         try:
             rules.take(payload, hint, what, is_own=True)
         except UsageError:
-            payload.metadata[values.NOTES_KEY] = values.to_json(json.loads(noted) | {"unfit": True})
+            payload.metadata[NOTES_KEY] = values.to_json(json.loads(noted) | {"unfit": True})
 
 
 def _pin_key(operation_id: str) -> str:
@@ -30,7 +31,7 @@ def _pin_key(operation_id: str) -> str:
 
 
 def _never_fitted(result: pb.Payloads) -> bool:
-    return b'"unfit":true' in result.payloads[0].metadata.get(values.NOTES_KEY, b"")
+    return b'"unfit":true' in result.payloads[0].metadata.get(NOTES_KEY, b"")
 
 
 def _catchable(error: Exception, result: pb.Payloads, hint: Any) -> Exception | None:

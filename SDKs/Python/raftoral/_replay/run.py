@@ -11,11 +11,11 @@ from typing import Any
 from .._errors import UsageError, business_failure
 from .._wire import schema as pb
 from .._wire import values
-from .._wire.codec import KEYS_HEADER, SIGNALS_HEADER, TRACE_HEADER
+from .._wire.codec import TRACE_HEADER
 from .._wire.failures import failure_of
 from .._wire.flow_keys import key_attribute, stored_key
 from .._wire.messages import command
-from .._wire.names import FORMAT_HEADER
+from .._wire.names import FORMAT_HEADER, HELD_HEADER, KEYS_HEADER, SIGNALS_HEADER
 from . import internals, results
 from .definitions import Host
 from .draws import Draws
@@ -35,7 +35,6 @@ from .wakeups import LostWakeups, Wakeup, describe
 
 # Tells a child or a next run that release 0.5 has never derived keys from its own.
 _NEW_KEYS_HEADER = "raftoral-new-keys"
-_HELD_HEADER = "raftoral-held"
 
 
 class ContinueAsNew(BaseException):
@@ -147,8 +146,8 @@ class Run(RunState):
             self.may_have_old_keys = (_NEW_KEYS_HEADER if is_own else FORMAT_HEADER) not in fields
             if is_own and KEYS_HEADER in fields:
                 self.original_id = values.take(fields[KEYS_HEADER])
-            if is_own and _HELD_HEADER in fields:
-                self.held_objects = tuple(values.take(fields[_HELD_HEADER]))
+            if is_own and HELD_HEADER in fields:
+                self.held_objects = tuple(values.take(fields[HELD_HEADER]))
             if is_own and SIGNALS_HEADER in fields:
                 carried = pb.Payloads.FromString(fields[SIGNALS_HEADER].data).payloads
                 for number, (name, payload) in enumerate(zip(json.loads(carried[0].data), carried[1:], strict=True), 1):
@@ -215,7 +214,7 @@ class Run(RunState):
         if is_own:
             values.put(None, header.fields[FORMAT_HEADER])
         if is_awaited and self.held_objects:
-            values.put(self.held_objects, header.fields[_HELD_HEADER])
+            values.put(self.held_objects, header.fields[HELD_HEADER])
         return header
 
     def is_repeating(self) -> bool:

@@ -11,10 +11,10 @@ from typing import Any, NamedTuple
 from .._errors import Unfit, log
 from .._wire import schema as pb
 from .._wire import values
+from .._wire.names import UNFIT_MARKER
 from .loop import Future
 from .state import RunState, changed, marker
 
-UNFIT_MARKER = "raftoral/unfit"
 NOTHING: Any = object()
 
 

@@ -9,7 +9,8 @@ from .._errors import Mismatch, log
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.messages import command
-from .._wire.rules import FORMAT_1, PIN_MARKER
+from .._wire.names import PIN_MARKER
+from .._wire.rules import FORMAT_1
 from .definitions import Definition, Host
 from .loop import Future, RunLoop, Task, scopes
 from .room import Room

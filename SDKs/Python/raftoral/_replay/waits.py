@@ -4,12 +4,12 @@ import itertools
 import traceback
 
 from .._wire import schema as pb
+from .._wire.names import WAIT_MARKER
 from . import internals
 from .loop import WAKE_REMEDY
 from .run import Run
 from .state import marker, shortened
 
-WAIT_MARKER = "raftoral/wait"
 STACK_QUERY = "__stack_trace"
 # The tasks and operations of a run that are shown or examined.
 SHOWN_COUNT_MAX = 100

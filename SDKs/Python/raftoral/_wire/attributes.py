@@ -10,7 +10,8 @@ from typing import Any, TypeAlias
 
 from .._errors import UsageError
 from . import schema as pb
-from .flow_keys import KEY_ATTRIBUTE, key_text
+from .flow_keys import key_text
+from .names import KEY_ATTRIBUTE
 
 Attributes: TypeAlias = Mapping[str, str | float | bool | uuid.UUID | enum.Enum | Sequence[str | uuid.UUID | enum.Enum]]
 # The server and the SDK set these. A start could set some, but filters would ignore its values.

@@ -8,9 +8,8 @@ from google.protobuf.message import Message
 
 from .._errors import UsageError
 from . import schema as pb
-from .names import STATE_NAME
+from .names import KEYS_HEADER, NOTES_KEY, PIN_MARKER, RESERVED_PREFIX, SEALED_NOTES_KEY, SIGNALS_HEADER, STATE_NAME
 from .references import REFERENCE_ENCODING
-from .values import NOTES_KEY, PIN_MARKER, SEALED_NOTES_KEY
 
 if TYPE_CHECKING:
 
@@ -29,8 +28,6 @@ else:
     Payload = pb.Payload
 
 TRACE_HEADER = "_tracer-data"
-SIGNALS_HEADER = "raftoral-signals"
-KEYS_HEADER = "raftoral-keys"
 # The metadata of a ticket that holds a payload: the digest of the step's arguments, against which guesses could be tested.
 ARGUMENTS_KEY = "arguments"
 # The server or other SDKs read these.
@@ -57,7 +54,7 @@ def payloads_of(message: Message, boxes: Boxes, which: Literal["values", "movabl
         if which == "references":
             if message.metadata.get("encoding") == REFERENCE_ENCODING:
                 yield message
-        elif not message.metadata.get("encoding", b"").startswith(b"raftoral/"):
+        elif not message.metadata.get("encoding", b"").startswith(RESERVED_PREFIX.encode()):
             yield message
         elif ARGUMENTS_KEY in message.metadata:
             boxes.append((message, digest := pb.Payload.FromString(message.metadata[ARGUMENTS_KEY])))

@@ -8,8 +8,8 @@ import uuid
 from .._errors import UsageError
 from . import schema as pb
 from . import values
+from .names import KEY_ATTRIBUTE
 
-KEY_ATTRIBUTE = "RaftoralKey"
 # The most that a fairness key may have. A longer key is replaced by its SHA-256, as in the other SDK.
 KEY_BYTE_COUNT_MAX = 64
 _SURROGATE = re.compile("[\ud800-\udfff]")

@@ -6,8 +6,8 @@ from typing import NamedTuple
 from .._errors import UsageError
 from . import schema as pb
 from . import values
+from .names import OBJECT_PREFIX
 
-_PREFIX = "raftoral/object/"
 # In UTF-8: a key, and the name of a class or a method.
 KEY_BYTE_COUNT_MAX = 256
 NAME_BYTE_COUNT_MAX = 128
@@ -25,18 +25,18 @@ def check_text(text: object, what: str, byte_count_max: int) -> None:
 def object_id(class_name: str, key: str) -> str:
     check_text(key, f"the key of {class_name}", KEY_BYTE_COUNT_MAX)
     # An enum of strings would be formatted by its name.
-    return "".join((_PREFIX, class_name, "/", key.replace("%", "%25").replace("/", "%2F")))
+    return "".join((OBJECT_PREFIX, class_name, "/", key.replace("%", "%25").replace("/", "%2F")))
 
 
 def key_in(workflow_id: str, class_name: str) -> str | None:
     """None unless the id is that of a call."""
-    if not workflow_id.startswith(prefix := f"{_PREFIX}{class_name}/"):
+    if not workflow_id.startswith(prefix := f"{OBJECT_PREFIX}{class_name}/"):
         return None
     return workflow_id[len(prefix) :].partition("/")[0].replace("%2F", "/").replace("%25", "%")
 
 
 def is_call_id(workflow_id: str) -> bool:
-    return workflow_id.startswith(_PREFIX) and workflow_id.removeprefix(_PREFIX).count("/") >= 2
+    return workflow_id.startswith(OBJECT_PREFIX) and workflow_id.removeprefix(OBJECT_PREFIX).count("/") >= 2
 
 
 class Callee(NamedTuple):

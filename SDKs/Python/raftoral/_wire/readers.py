@@ -13,7 +13,7 @@ from .._errors import CallError, UsageError
 from . import schema as pb
 from . import values
 from .codec import payloads_of
-from .names import FORMAT_HEADER, STREAM_SIGNAL
+from .names import FORMAT_HEADER, SDK_PREFIX, STREAM_SIGNAL
 from .pool import Method, Request, Response
 from .rules import FORMAT_2
 from .settings import Settings
@@ -64,7 +64,7 @@ async def _by_history(channel: _Channel, run: pb.WorkflowExecution) -> _Reader:
                 return "able"
             if event.event_type == pb.EVENT_TYPE_WORKFLOW_TASK_COMPLETED:
                 sdk = event.workflow_task_completed_event_attributes.sdk_metadata
-                return "able" if sdk.sdk_name.startswith("raftoral-") and FORMAT_2.format in sdk.lang_used_flags else "unable"
+                return "able" if sdk.sdk_name.startswith(SDK_PREFIX) and FORMAT_2.format in sdk.lang_used_flags else "unable"
         if not page.next_page_token:
             return "undecided"
         request.next_page_token = page.next_page_token

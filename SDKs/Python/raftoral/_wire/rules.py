@@ -11,6 +11,7 @@ from typing import Any, Protocol
 from .._errors import LOGGED_ONCE, Unfit, Unstorable, UsageError, log
 from . import schema as pb
 from . import values
+from .names import NOTES_KEY, SEALED_NOTES_KEY
 from .sets import HAS_FIXED_SEED, with_sorted_sets
 from .stored import notes
 from .stored.accepted import copy_of
@@ -20,11 +21,10 @@ from .stored.hints import ANY, Hint, hint_of
 from .stored.pins import Pin
 from .stored.results import call_hint
 from .stored.shapes import ATOMS, Problem, TooDeep, ValidatorBug
-from .values import NOTES_KEY, Parameters
+from .values import Parameters
 
 # The hint of a value whose reader names the type.
 UNKNOWN: Any = object()
-PIN_MARKER = values.PIN_MARKER
 # The different losses that one process logs. It is silent about further ones.
 LOGGED_LOSS_COUNT_MAX = 1_000
 _logged: set[tuple[object, ...]] = set()
@@ -170,7 +170,7 @@ class Rules:
             return values.take(payload, hint)
         noted = b""
         if len(metadata) > 1:
-            if values.SEALED_NOTES_KEY in metadata:
+            if SEALED_NOTES_KEY in metadata:
                 raise UsageError(f"cannot decode {what}: {values.CODEC_REMEDY}")
             noted = metadata.get(NOTES_KEY, b"")
         try:

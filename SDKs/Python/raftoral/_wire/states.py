@@ -5,6 +5,7 @@ from typing import Any
 
 from .._errors import Unfit, Unstorable
 from . import schema as pb
+from .names import NOTES_KEY
 from .rules import STRICT, Pins, admits
 from .stored.alterations import Alterations
 from .stored.building import problem_of
@@ -12,7 +13,7 @@ from .stored.hints import hint_of
 from .stored.removals import REMEDY, retired
 from .stored.shapes import Problem
 from .stored.unknown import REPLAY_REMEDY, UnknownFields
-from .values import NOTES_KEY, pack, take
+from .values import pack, take
 
 # A state with its notes, before and after the codec.
 STATE_BYTE_COUNT_MAX = 1 << 20

@@ -15,14 +15,11 @@ from google.protobuf.message import Message
 
 from .._errors import Unstorable, UsageError
 from . import schema as pb
+from .names import REFERENCE_ENCODING
 from .stored.annotations import annotations, resolved, signature, unwrapped
 
-NOTES_KEY = "raftoral-notes"
-# The notes as a codec has encoded them.
-SEALED_NOTES_KEY = "raftoral-sealed-notes"
 # Marks None or bytes that answer a paused step. Unlike those that its body returns, they must fit its type hint.
 ANSWER_NOTE = b'"answer":true'
-PIN_MARKER = "raftoral/value"
 # The encoding of a last payload, which names the keyword arguments before it. No value has it, and no codec changes it.
 KEYWORDS_ENCODING = b"raftoral/keywords"
 _JSON_LABEL = pb.Payload(metadata={"encoding": b"json/plain"}).SerializeToString()
@@ -117,7 +114,7 @@ def take(payload: pb.Payload, hint: Any = Any) -> Any:
     if encoding == b"binary/plain":
         return payload.data
     if not encoding.startswith(b"json/"):
-        if encoding == b"raftoral/reference":
+        if encoding == REFERENCE_ENCODING.encode():
             raise UsageError(
                 "cannot fetch a large value: check that this process has the same store (the option `store`) as the one that "
                 f"wrote the value, and can read from it. The value's reference is {payload.data[:200].decode(errors='replace')}"

@@ -17,6 +17,9 @@ class WorkerLimits:
     pauses_steps: bool = False
     finishes_steps: bool = False
     has_objects: bool = False
+    compensates_timeouts: bool = False
+    delays_children: bool = False
+    finds_mistakes: bool = False
 
     @classmethod
     def of(cls, response: pb.GetWorkerLimitsResponse) -> Self:

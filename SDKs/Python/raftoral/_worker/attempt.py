@@ -7,7 +7,7 @@ from typing import Any, NoReturn, Protocol
 from .._errors import UsageError
 from .._replay.operations import Step
 from .._wire import schema as pb
-from .lease import PAUSE_ENTRY
+from .._wire.names import PAUSE_ENTRY
 
 
 class _Execution(Protocol):

@@ -14,6 +14,7 @@ from .._replay.operations import Step
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.failures import ending, new_failure
+from .._wire.names import OWN_TIMEOUT_ENTRY, UNBEGUN_SOURCE
 from . import reports
 from .attempt import Attempt, Middleware, current
 from .emitter import Emitter
@@ -39,8 +40,6 @@ _LOSS_REMEDY = (
     "Otherwise the attempt counts as lost, and its step is retried, fails or pauses. "
     "Check the run with 'raftoral workflow describe', and answer a paused step with 'raftoral step'"
 )
-# With this entry in its retry policy, the server leaves the timeout of an attempt to the worker.
-_OWN_TIMEOUT_ENTRY = "RaftoralOnTimeout:wait"
 # Any other attempt that still waits this long before its timeout is given back, while the server still takes it.
 _RETURN_SECONDS = 1
 # A thread cannot be stopped. After the grace of a shutdown, its attempt is reported without it this much later.
@@ -93,7 +92,7 @@ class Execution:
     @functools.cached_property
     def has_own_timeout(self) -> bool:
         """Then only the body counts, and neither a wait before it nor the upload after it."""
-        return _OWN_TIMEOUT_ENTRY in self.task.retry_policy.non_retryable_error_types
+        return OWN_TIMEOUT_ENTRY in self.task.retry_policy.non_retryable_error_types
 
     def give_back(self, error: BaseException) -> None:
         """Another worker, or this one after a rollback, may have the right code."""
@@ -209,7 +208,7 @@ class Execution:
         self.is_reported = True
         # An attempt that is abandoned has a thread, which may be just about to begin.
         if self.began is None and not self.is_in_body and isinstance(report, reports.Failed):
-            report.failure.source = reports.UNBEGUN_SOURCE
+            report.failure.source = UNBEGUN_SOURCE
             self.news = "unused hand-out"
         if isinstance(report, reports.Completed) and not self.emitter and not self.abortion:
             self.pool.finish(self, report)

@@ -3,11 +3,11 @@
 from .._client.client import Client
 from .._errors import CallError
 from .._wire import schema as pb
+from .._wire.names import PAUSE_ENTRY
 from .heartbeats import Heartbeats
 
 # For this long, attempts continue without a lease after a cluster has announced a planned switch.
 SWITCH_SECONDS_MAX = 600
-PAUSE_ENTRY = "RaftoralOnMaxAttempts:pause"
 
 
 class Lease(Heartbeats):

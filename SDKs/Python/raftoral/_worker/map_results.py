@@ -8,10 +8,11 @@ import asyncio
 
 from .._client.client import Client
 from .._errors import CallError, UsageError
-from .._replay.maps.messages import BATCH_ID, MAP_NAME
+from .._replay.maps.messages import BATCH_ID
 from .._replay.maps.plan import HISTORY_BYTES_OF_ITEM
 from .._replay.run import Run
 from .._wire import schema as pb
+from .._wire.names import MAP_NAME
 
 # Results may fill a history up to this part of its limit. The rest is for small ones, which are sent unchecked.
 _RECEIVER_SHARE_MAX = 0.85

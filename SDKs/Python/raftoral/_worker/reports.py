@@ -9,14 +9,13 @@ from typing import Any
 from .._client.client import Client
 from .._errors import CallError, Unstorable, UsageError
 from .._replay import results
-from .._replay.events import PAUSE_SOURCE
 from .._replay.operations import Step
 from .._replay.raised import step_failure
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.channel import PASSING_CODES
 from .._wire.failures import new_failure
-from .._wire.names import BATCH_COUNT_MARK
+from .._wire.names import BATCH_COUNT_MARK, PAUSE_SOURCE
 from .._wire.pool import Method
 from .._wire.uplink import SMALL_BYTE_COUNT_MAX
 from .lease import Lease
@@ -26,8 +25,6 @@ Failed = pb.RespondActivityTaskFailedRequest
 Cancelled = pb.RespondActivityTaskCanceledRequest
 Report = Completed | Failed | Cancelled
 
-# The server does not count an attempt whose failure has this source.
-UNBEGUN_SOURCE = "raftoral/not-begun"
 # A report is given up once its call has failed so often while heartbeats succeeded. An outage explains 2: at its start and end.
 REFUSAL_COUNT_MAX = 3
 # A slow cluster gives these codes while it answers heartbeats from memory. So does a proxy that drops large requests, and so

@@ -8,7 +8,6 @@ from typing import Any
 
 from .._errors import UsageError, log
 from .._replay import internals
-from .._replay.events import WAKE_SIGNAL
 from .._replay.history import feed
 from .._replay.operations import Step
 from .._replay.room import Room
@@ -17,6 +16,7 @@ from .._replay.wakeups import Wakeup
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.messages import duration
+from .._wire.names import WAKE_SIGNAL
 from .cache import Cache, Entry
 from .decisions import Completion, Decisions
 from .large_values import LargeValues

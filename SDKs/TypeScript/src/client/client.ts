@@ -75,6 +75,9 @@ export class Client {
     pausesSteps: false,
     finishesSteps: false,
     hasObjects: false,
+    compensatesTimeouts: false,
+    delaysChildren: false,
+    findsMistakes: false,
   };
   isRaftoral = false;
   /** Until then, `limits` and `isRaftoral` say nothing about the server. */

@@ -1,7 +1,7 @@
 // The limits and rates that an app declares. The cluster keeps and enforces them.
 
 import { CallError, UsageError } from "../errors";
-import { KEY_ATTRIBUTE } from "../wire/flow-keys";
+import { KEY_ATTRIBUTE } from "../wire/names";
 import { has } from "../wire/protobuf";
 import { type RunningLimit, TaskQueueType } from "../wire/schema";
 import { type Client, codeOf } from "./client";

@@ -2,22 +2,18 @@
 
 import { RunFailed, StepFailed } from "../errors";
 import { ending, errorOf } from "../wire/failures";
-import { STATE_NAME, STREAM_SIGNAL } from "../wire/names";
+import { MAP_NAME, PAUSE_SOURCE, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL } from "../wire/names";
 import { isCallId } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { newContext } from "./context";
 import { batchFunction } from "./maps/batch";
-import { MAP_NAME } from "./maps/messages";
 import type { Operation } from "./operation";
 import { type Activity, CancelRequest, type Child, type Step, ticketOf, type Wait } from "./operations";
 import { inheritProgress } from "./progress";
 import type { Run } from "./run";
-import { WAKE_SIGNAL } from "./signals";
 import { mismatch } from "./verdict";
 
-/** The source of a failure by which a worker asks to pause a step. A server that can do so records no such failure. */
-export const PAUSE_SOURCE = "raftoral/pause";
 const REUSE_REMEDY = "a child can take a used id only after its run has ended, with the option reuse";
 const SERVER_ATTRIBUTES = /^(Temporal|Raftoral|BuildIds|BinaryChecksums)/;
 

@@ -1,18 +1,18 @@
 // Gives a run the events of its history, one at a time, and lets the code run until it is blocked after each.
 // A live run takes the same path as a replay, so races have the same winner.
 
+import { PIN_MARKER, SEEN_MARKER, UNFIT_MARKER, WAIT_MARKER, WAKE_SIGNAL } from "../wire/names";
 import { calledKey } from "../wire/object-ids";
-import { FORMAT_2, PIN_MARKER, STRICT } from "../wire/rules";
+import { FORMAT_2, STRICT } from "../wire/rules";
 import { EventType, type HistoryEvent } from "../wire/schema";
 import { encodingOf, take, unpack } from "../wire/values";
 import { apply } from "./events";
 import { rulesOf } from "./formats";
-import { PATCH_MARKER, SEEN_MARKER, UNFIT_MARKER, WAIT_MARKER } from "./markers";
+import { PATCH_MARKER } from "./markers";
 import { grantIn, Holder } from "./objects/holder";
 import type { PatchRecord } from "./patches";
 import type { Run } from "./run";
 import { Seen, type SeenRecord } from "./seen";
-import { WAKE_SIGNAL } from "./signals";
 import { isOwnEnd, Verdict } from "./verdict";
 
 const { MARKER_RECORDED, WORKFLOW_TASK_SCHEDULED, WORKFLOW_TASK_STARTED, WORKFLOW_TASK_COMPLETED } = EventType;

@@ -7,9 +7,6 @@ import { cut } from "./ids";
 
 /** Tools know this one from Temporal's SDKs. */
 export const PATCH_MARKER = "core_patch";
-export const SEEN_MARKER = "raftoral/seen";
-export const UNFIT_MARKER = "raftoral/unfit";
-export const WAIT_MARKER = "raftoral/wait";
 // The text of a summary. The rest is cut, because a server may refuse a payload of over 400 bytes.
 const SUMMARY_BYTE_COUNT_MAX = 180;
 

@@ -5,6 +5,7 @@ import { UsageError } from "../errors";
 import type { StepOptions } from "../options";
 import type { StepBody } from "../types";
 import { duration, lengthOf, milliseconds } from "../wire/durations";
+import { TICKET_ENCODING } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import {
   type Command,
@@ -23,7 +24,7 @@ import type { RunState } from "./state";
 import { Variables } from "./variables";
 
 const STEP_OPTIONS = ["attempts", "timeout", "backoff", "backoffMax", "lease", "queue", "onMaxAttempts", "schema"];
-const TICKET = labelled("raftoral/ticket");
+const TICKET = labelled(TICKET_ENCODING);
 const TICKET_PREFIX = randomBytes(6).toString("base64");
 let ticketCount = 0;
 

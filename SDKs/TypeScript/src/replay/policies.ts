@@ -2,6 +2,7 @@
 
 import type { StepOptions } from "../options";
 import { duration, milliseconds } from "../wire/durations";
+import { OWN_TIMEOUT_ENTRY } from "../wire/names";
 import type { SharedFields } from "../wire/protobuf";
 import type { ScheduleActivityTaskCommandAttributes } from "../wire/schema";
 
@@ -35,7 +36,7 @@ function areEqual(one: Choices, other: Choices): boolean {
 function fieldsOf(choices: Choices): Policy["fields"] {
   const backoff = milliseconds(choices.backoff ?? 1_000);
   const entries = choices.onMaxAttempts ? [`RaftoralOnMaxAttempts:${choices.onMaxAttempts}`] : [];
-  if (choices.hasOwnTimeout) entries.push("RaftoralOnTimeout:wait");
+  if (choices.hasOwnTimeout) entries.push(OWN_TIMEOUT_ENTRY);
   return {
     taskQueue: { name: choices.queue },
     startToCloseTimeout: duration(choices.timeout ?? 600_000),

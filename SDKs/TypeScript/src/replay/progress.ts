@@ -1,10 +1,10 @@
 // The progress of a run. It is a memo, so that readers need no worker, and no replay compares it.
 
+import { PROGRESS_MEMO } from "../wire/names";
 import { CommandType, type Memo } from "../wire/schema";
 import { JSON_PLAIN, toJson } from "../wire/values";
 import type { RunState } from "./state";
 
-const PROGRESS_MEMO = "RaftoralProgress";
 // Its JSON. Each row of a list carries it.
 const PROGRESS_BYTE_COUNT_MAX = 2 << 10;
 

@@ -2,10 +2,10 @@
 
 import { Cancelled, Failed, intended, UsageError } from "../errors";
 import type { Context } from "../types";
-import { KEYS_HEADER, SIGNALS_HEADER, TRACE_HEADER } from "../wire/codec";
+import { TRACE_HEADER } from "../wire/codec";
 import { failureOf } from "../wire/failures";
 import { keyAttribute, storedKey } from "../wire/flow-keys";
-import { FORMAT_HEADER, HELD_HEADER } from "../wire/names";
+import { FORMAT_HEADER, HELD_HEADER, KEYS_HEADER, SEEN_MARKER, SIGNALS_HEADER, WAIT_MARKER } from "../wire/names";
 import { objectIdOf } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
@@ -13,7 +13,7 @@ import { bytesOf, JSON_PLAIN, pack, put, take } from "../wire/values";
 import type { Startable } from "./host";
 import { digest, uuid5 } from "./ids";
 import { MapState } from "./maps/messages";
-import { brief, marker, SEEN_MARKER, summarized, WAIT_MARKER } from "./markers";
+import { brief, marker, summarized } from "./markers";
 import type { Holder } from "./objects/holder";
 import { Wait } from "./operations";
 import { Patches } from "./patches";

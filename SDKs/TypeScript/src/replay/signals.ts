@@ -1,17 +1,15 @@
 // The signals that a run has got, and that its code has not taken yet.
 
 import { Unfit, UsageError } from "../errors";
+import { UNFIT_MARKER } from "../wire/names";
 import { decode, encode } from "../wire/protobuf";
 import type { Payload } from "../wire/schema";
 import { pack, put, take } from "../wire/values";
-import { marker, summarized, UNFIT_MARKER } from "./markers";
+import { marker, summarized } from "./markers";
 import type { Operation } from "./operation";
 import type { Seen } from "./seen";
 import type { RunState } from "./state";
 import { Refusal } from "./unfit";
-
-/** A worker sends it to get a workflow task. The code never sees it. */
-export const WAKE_SIGNAL = "raftoral/wake";
 
 interface Arrival {
   name: string;

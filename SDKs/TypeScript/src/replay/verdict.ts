@@ -2,9 +2,9 @@
 
 import { Mismatch } from "../errors";
 import { lengthOf } from "../wire/durations";
+import { SEEN_MARKER } from "../wire/names";
 import { EventType, type HistoryEvent } from "../wire/schema";
 import { unpack } from "../wire/values";
-import { SEEN_MARKER } from "./markers";
 import type { Operation } from "./operation";
 import { Wait } from "./operations";
 import type { Run } from "./run";

@@ -3,7 +3,8 @@
 import { inspect } from "node:util";
 import { UsageError } from "../errors";
 import type { Attributes } from "../runs";
-import { KEY_ATTRIBUTE, keyText } from "./flow-keys";
+import { keyText } from "./flow-keys";
+import { KEY_ATTRIBUTE } from "./names";
 import type { Payload, SearchAttributes } from "./schema";
 import { put } from "./values";
 

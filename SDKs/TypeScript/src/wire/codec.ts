@@ -2,15 +2,21 @@
 
 import { UsageError } from "../errors";
 import type { Codec } from "../options";
-import { STATE_NAME } from "./names";
+import {
+  KEYS_HEADER,
+  NOTES_KEY,
+  PIN_MARKER,
+  REFERENCE_ENCODING,
+  RESERVED_PREFIX,
+  SEALED_NOTES_KEY,
+  SIGNALS_HEADER,
+  STATE_NAME,
+} from "./names";
 import { decode, encode, type Fields, type Init, Kind, Shape, typeOf } from "./protobuf";
-import { REFERENCE_ENCODING } from "./references";
 import type { Any, Header, MarkerRecordedEventAttributes, Messages, Payload } from "./schema";
-import { checkSize, encodingOf, JSON_PLAIN, NOTES_KEY, PIN_MARKER, SEALED_NOTES_KEY } from "./values";
+import { checkSize, encodingOf, JSON_PLAIN } from "./values";
 
 export const TRACE_HEADER = "_tracer-data";
-export const SIGNALS_HEADER = "raftoral-signals";
-export const KEYS_HEADER = "raftoral-keys";
 // What the key and the lengths add to the notes in the metadata.
 const ENTRY_BYTE_COUNT = 32;
 // The server or other SDKs read these.
@@ -29,7 +35,8 @@ export function* payloadsOf(
   if (name === "Payload") {
     if (!message) return;
     const encoding = encodingOf(message as Payload);
-    if (which === "references" ? encoding === REFERENCE_ENCODING : !encoding.startsWith("raftoral/")) yield message as Payload;
+    if (which === "references" ? encoding === REFERENCE_ENCODING : !encoding.startsWith(RESERVED_PREFIX))
+      yield message as Payload;
   } else if (name === "Header") {
     for (const key of [SIGNALS_HEADER, KEYS_HEADER])
       yield* payloadsOf("Payload", (message as Header).fields[key], repacks, which);

@@ -2,10 +2,10 @@
 
 import { createHash } from "node:crypto";
 import { UsageError } from "../errors";
+import { KEY_ATTRIBUTE } from "./names";
 import type { Payload, SearchAttributes } from "./schema";
 import { put } from "./values";
 
-export const KEY_ATTRIBUTE = "RaftoralKey";
 // The most that a fairness key may have. A longer key is replaced by its SHA-256, as in the other SDK.
 const KEY_BYTE_COUNT_MAX = 64;
 

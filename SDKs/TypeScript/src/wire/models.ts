@@ -4,10 +4,10 @@ import { isDeepStrictEqual } from "node:util";
 import { ignore, Unfit, Unstorable, UsageError } from "../errors";
 import type { Schema, Validation } from "../options";
 import { type Entries, isRecord, type Path, pathText } from "./json";
+import { NOTES_KEY } from "./names";
 import { assigned, type Gap, gapsOf } from "./pins";
 import { issueText, notesOf, STRICT, withNotes } from "./rules";
 import type { Payload } from "./schema";
-import { NOTES_KEY } from "./values";
 
 export interface Loaded {
   value: unknown;

@@ -1,8 +1,8 @@
 // The ids of objects and of their calls: `raftoral/object/CLASS/KEY/ID`.
 
 import { UsageError } from "../errors";
+import { OBJECT_PREFIX } from "./names";
 
-const PREFIX = "raftoral/object/";
 const KEY_BYTE_COUNT_MAX = 256;
 // UTF-8 would give all lone surrogates the same bytes.
 const UNSTORABLE = /[\0\p{Surrogate}]/u;
@@ -21,15 +21,15 @@ export function checkKey(className: string, key: string): void {
 }
 
 export function objectIdOf(className: string, key: string): string {
-  return `${PREFIX}${className}/${key.replace(/[%/]/g, encodeURIComponent)}`;
+  return `${OBJECT_PREFIX}${className}/${key.replace(/[%/]/g, encodeURIComponent)}`;
 }
 
 export function isCallId(workflowId: string): boolean {
-  return workflowId.startsWith(PREFIX) && workflowId.slice(PREFIX.length).split("/").length > 2;
+  return workflowId.startsWith(OBJECT_PREFIX) && workflowId.slice(OBJECT_PREFIX.length).split("/").length > 2;
 }
 
 /** None unless a run with this id and type is a call. */
 export function calledKey(workflowId: string, className: string): string | undefined {
-  if (!workflowId.startsWith(PREFIX) || !workflowId.startsWith(`${className}/`, PREFIX.length)) return undefined;
+  if (!workflowId.startsWith(OBJECT_PREFIX) || !workflowId.startsWith(`${className}/`, OBJECT_PREFIX.length)) return undefined;
   return workflowId.split("/")[3].replace(/%25|%2F/g, decodeURIComponent);
 }

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { CallError, UsageError } from "../errors";
 import { type Channel, errorsInDoubt } from "./channel";
 import { payloadsOf } from "./codec";
-import { FORMAT_HEADER } from "./names";
+import { FORMAT_HEADER, SDK_PREFIX } from "./names";
 import { encode, has } from "./protobuf";
 import { FORMAT_2 } from "./rules";
 import * as api from "./schema";
@@ -61,7 +61,7 @@ async function byHistory({ channel, settings }: Caller, execution: api.WorkflowE
       if (header.fields[FORMAT_HEADER] || [...payloadsOf("Payloads", input, [], "references")].length) return "able";
       if (event.eventType !== api.EventType.WORKFLOW_TASK_COMPLETED) continue;
       const { sdkName, langUsedFlags } = event.workflowTaskCompletedEventAttributes.sdkMetadata;
-      return sdkName.startsWith("raftoral-") && langUsedFlags.includes(FORMAT_2.format) ? "able" : "unable";
+      return sdkName.startsWith(SDK_PREFIX) && langUsedFlags.includes(FORMAT_2.format) ? "able" : "unable";
     }
     nextPageToken = page.nextPageToken;
   } while (nextPageToken.length);

@@ -3,10 +3,10 @@
 import { createHash, randomBytes } from "node:crypto";
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { CallError } from "../errors";
+import { REFERENCE_ENCODING } from "./names";
 import type { Payload } from "./schema";
 import { labelled } from "./values";
 
-export const REFERENCE_ENCODING = "raftoral/reference";
 const REFERENCE_PAYLOAD = labelled(REFERENCE_ENCODING);
 /** A larger value goes to the store. */
 export const INLINE_BYTE_COUNT_MAX = 128 << 10;

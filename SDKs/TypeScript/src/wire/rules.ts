@@ -5,11 +5,10 @@ import { Unfit, Unstorable, UsageError } from "../errors";
 import type { Logger, Schema, Validation } from "../options";
 import { hold } from "./held";
 import { CircularReference, type Form, isPlain, ownBuffer, type Path, parse, pathText, Writer } from "./json";
+import { NOTES_KEY, SEALED_NOTES_KEY } from "./names";
 import { gapsOf, type Pin, Pinning } from "./pins";
 import type { Payload, Payloads } from "./schema";
-import { BINARY, bytesOf, CODEC_REMEDY, encodingOf, JSON_PLAIN, NOTES_KEY, pack, put, SEALED_NOTES_KEY, take } from "./values";
-
-export { PIN_MARKER } from "./values";
+import { BINARY, bytesOf, CODEC_REMEDY, encodingOf, JSON_PLAIN, pack, put, take } from "./values";
 
 /** The different losses that one process logs. It is silent about further ones. */
 export const LOGGED_LOSS_COUNT_MAX = 1_000;

@@ -3,6 +3,7 @@
 
 import { Buffer } from "node:buffer";
 import { Unstorable, UsageError } from "../errors";
+import { NOTES_KEY, REFERENCE_ENCODING, SEALED_NOTES_KEY } from "./names";
 import { keepEncoded } from "./protobuf";
 import { textOf } from "./recent";
 import type { Payload, Payloads } from "./schema";
@@ -12,10 +13,6 @@ const FRAME_BYTE_COUNT = 40;
 // For a text in ASCII of up to this length, a loop is faster than a call into Node.js.
 const SHORT_TEXT_LENGTH = 32;
 const NOTHING = Buffer.alloc(0);
-export const NOTES_KEY = "raftoral-notes";
-/** The notes as a codec has encoded them. */
-export const SEALED_NOTES_KEY = "raftoral-sealed-notes";
-export const PIN_MARKER = "raftoral/value";
 export const [JSON_PLAIN, BINARY, NULL] = ["json/plain", "binary/plain", "binary/null"].map(labelled);
 
 /** Call it once for each encoding. */
@@ -75,7 +72,7 @@ export function take(payload: Payload): unknown {
   if (encoding.startsWith("json/")) return JSON.parse(payload.data.toString());
   if (encoding === "binary/null") return undefined;
   if (encoding === "binary/plain") return new Uint8Array(payload.data);
-  if (encoding === "raftoral/reference") {
+  if (encoding === REFERENCE_ENCODING) {
     throw new UsageError(
       "cannot fetch a large value: check that this process has the same store (the option `store`) as the one that " +
         `wrote the value, and can read from it. The value's reference is ${payload.data.toString("utf8", 0, 200)}`,

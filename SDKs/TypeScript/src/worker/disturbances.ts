@@ -7,7 +7,7 @@ import { setImmediate as nextImmediate, setTimeout as sleep } from "node:timers/
 import type { Client } from "../client/client";
 import { ignore } from "../errors";
 import type { Run } from "../replay/run";
-import { WAKE_SIGNAL } from "../replay/signals";
+import { WAKE_SIGNAL } from "../wire/names";
 
 // The disturbed runs that a worker remembers. It forgets the oldest first.
 const DISTURBED_RUN_COUNT_MAX = 10_000;

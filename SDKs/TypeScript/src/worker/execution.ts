@@ -4,19 +4,19 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../client/client";
 import { Cancelled, ignore, UsageError } from "../errors";
 import type { ServeOptions } from "../options";
-import { PAUSE_SOURCE } from "../replay/events";
 import type { Step } from "../replay/operations";
 import { judged } from "../replay/unfit";
 import type { StepBody } from "../types";
 import { lengthOf } from "../wire/durations";
 import { ending, newFailure } from "../wire/failures";
+import { OWN_TIMEOUT_ENTRY, PAUSE_SOURCE, UNBEGUN_SOURCE } from "../wire/names";
 import { type Payloads, type PollActivityTaskQueueResponse, TimeoutType } from "../wire/schema";
 import type { Place } from "../wire/tables";
 import { toJson } from "../wire/values";
 import { StepAttempt } from "./attempt";
 import { Emitter } from "./emitter";
 import type { Lease } from "./lease";
-import { deliver, type Finisher, type Outcome, pause, UNBEGUN_SOURCE, unstorable } from "./reports";
+import { deliver, type Finisher, type Outcome, pause, unstorable } from "./reports";
 import { traced } from "./tracing";
 
 const REASONS = {
@@ -33,8 +33,6 @@ const LOSS_REMEDY =
   "If the run has ended, as by a termination, nothing follows. " +
   "Otherwise the attempt counts as lost, and its step is retried, fails or pauses. " +
   "Check the run with 'raftoral workflow describe', and answer a paused step with 'raftoral step'";
-// With this entry in its retry policy, the server leaves the timeout of an attempt to the worker.
-const OWN_TIMEOUT_ENTRY = "RaftoralOnTimeout:wait";
 // Any other attempt that still waits this long before its timeout is given back, while the server still takes it.
 const RETURN_MILLISECONDS = 1_000;
 /** A body cannot be stopped. Unless it was cancelled, one that ignores its signal for this long loses its slot. */

@@ -2,6 +2,7 @@
 // answer counts.
 
 import { type Client, codeOf } from "../client/client";
+import { PAUSE_ENTRY } from "../wire/names";
 import type { PollActivityTaskQueueResponse } from "../wire/schema";
 
 // A node has a sixth of the lease for its answer, and at least this time.
@@ -10,7 +11,6 @@ const ANSWER_MILLISECONDS_MIN = 500;
 const TICK_MILLISECONDS_MAX = 200;
 // For this long, attempts continue without a lease after a cluster has announced a planned switch.
 const SWITCH_MILLISECONDS_MAX = 600_000;
-const PAUSE_ENTRY = "RaftoralOnMaxAttempts:pause";
 const HEARTBEAT = "RecordActivityTaskHeartbeat";
 
 export class Lease {

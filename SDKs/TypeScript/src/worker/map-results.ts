@@ -5,9 +5,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../client/client";
 import { type CallError, UsageError } from "../errors";
-import { BATCH_ID, MAP_NAME } from "../replay/maps/messages";
+import { BATCH_ID } from "../replay/maps/messages";
 import { HISTORY_BYTES_OF_ITEM } from "../replay/maps/plan";
 import type { Run } from "../replay/run";
+import { MAP_NAME } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import { type Command, CommandType, PendingWorkflowTaskState } from "../wire/schema";
 

@@ -3,19 +3,16 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { codeOf } from "../client/client";
 import { UsageError } from "../errors";
-import { PAUSE_SOURCE } from "../replay/events";
 import type { Step } from "../replay/operations";
 import { type AnswerOf, type CallOptions, PASSING_CODES } from "../wire/channel";
 import { newFailure } from "../wire/failures";
-import { BATCH_COUNT_MARK } from "../wire/names";
+import { BATCH_COUNT_MARK, PAUSE_SOURCE } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import type { Failure, Payloads } from "../wire/schema";
 import { SMALL_BYTE_COUNT_MAX } from "../wire/uplink";
 import { checkSize, sizeOf } from "../wire/values";
 import type { Lease } from "./lease";
 
-/** The server does not count an attempt whose failure has this source. */
-export const UNBEGUN_SOURCE = "raftoral/not-begun";
 // A report is given up once its call has failed so often while heartbeats succeeded. An outage explains 2: at its start and end.
 export const REFUSAL_COUNT_MAX = 3;
 // A slow cluster gives these codes while it answers heartbeats from memory. So does a proxy that drops large requests, and so

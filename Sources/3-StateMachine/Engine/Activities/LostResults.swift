@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralModel
 import RaftoralTemporalMessages
@@ -6,7 +7,7 @@ import RaftoralTemporalMessages
 // would start its compensation. So it pauses at once, whatever it has chosen.
 extension ActivityPart {
     /// By a failure with this source, a worker asks for such a pause.
-    private static let pausingSource = "raftoral/pause"
+    private static let pausingSource = SDKName.pauseSource
     /// The part of its history's size beyond which a result pauses its step, because the limit would terminate the run.
     private static let resultsPercentMax: Int64 = 98
 

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -8,7 +9,7 @@ import RaftoralTemporalMessages
 
 extension Temporal.RetryPolicy {
     /// A step asks by this entry among its non-retryable error types.
-    static let waitsOnTimeoutEntry = "RaftoralOnTimeout:wait"
+    static let waitsOnTimeoutEntry = SDKName.ownTimeoutEntry
 
     var waitsOnTimeout: Bool { nonRetryableErrorTypes.contains(Self.waitsOnTimeoutEntry) }
 }

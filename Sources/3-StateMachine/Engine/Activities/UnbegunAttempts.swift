@@ -5,7 +5,7 @@ import RaftoralTemporalMessages
 // Only a step's own code uses up its attempts. A worker that has not begun the body gives the attempt back, by a failure with a
 // special source. The token names the hand-out, and is void afterwards. Other servers take the report for an ordinary failure.
 extension ActivityPart {
-    package static let unbegunSource = "raftoral/not-begun"
+    package static let unbegunSource = SDKName.unbegunSource
     /// The longest wait before an attempt that workers keep giving back is offered again.
     private static let returnWaitMillisecondsMax: Int64 = 8_000
 

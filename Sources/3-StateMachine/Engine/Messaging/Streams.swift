@@ -9,7 +9,7 @@ import RaftoralTemporalMessages
 /// Batches stay in the history. A reset drops those after its point, and continue-as-new passes none on.
 package enum StreamBatch {
     /// The name of the signals, and the encoding of a batch's first payload.
-    package static let name = "raftoral/stream"
+    package static let name = SDKName.streamSignal
     /// Streams may fill a history up to this part of its limits, so that the run itself can finish.
     static let streamPercentMax: Int64 = 75
     /// A batch without values says that its stream is truncated. It may go further.

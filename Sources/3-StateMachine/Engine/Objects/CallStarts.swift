@@ -83,7 +83,7 @@ extension ExecutionCommand.Start {
 }
 
 extension Temporal.StartWorkflowExecutionRequest {
-    private static let delayHeader = "raftoral-delay"
+    private static let delayHeader = SDKName.delayHeader
 
     /// The id of the object. Nil: the request starts an ordinary workflow.
     func calledObject() throws(ExecutionRejection) -> String? {

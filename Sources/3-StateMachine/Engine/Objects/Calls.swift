@@ -18,7 +18,7 @@ package struct CallPart: RunPart {
     }
 
     /// The name of the signal that brings the state, and of the marker that replaces it.
-    package static let stateName = "raftoral/state"
+    package static let stateName = SDKName.stateName
 
     /// Nil unless the run is a call.
     package var objectID: String? { run.state.objectCall?.objectID }

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 
 // A call of a saga belongs to the run that has made it, and to the resets of that run.
@@ -8,7 +9,7 @@ extension SagaMark {
     /// Nil unless the caller has an open saga.
     init?(header: [UInt8]) {
         let fields = HeaderFields(header)
-        guard let origin = fields["raftoral-saga"] else { return nil }
+        guard let origin = fields[SDKName.sagaHeader] else { return nil }
         self.init(keys: CallerPart.hash(of: fields[HeaderFields.keysName] ?? ""), origin: CallerPart.hash(of: origin))
     }
 

@@ -28,6 +28,7 @@ public struct Rules: Equatable, Sendable {
     var isLevel8: Bool { level >= Version.correctionsLevel }
     var isLevel9: Bool { level >= Version.guaranteesLevel }
     var isLevel10: Bool { level >= Version.applicationsLevel }
+    var isLevel11: Bool { level >= Version.contractLevel }
 
     /// The level of a command that the engine applies at every level.
     static let anyLevel: UInt32 = 0

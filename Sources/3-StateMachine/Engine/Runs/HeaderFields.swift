@@ -1,9 +1,10 @@
+import RaftoralBase
 import RaftoralProtobuf
 
 /// The entries of an encoded `temporal.api.common.v1.Header`.
 package struct HeaderFields {
     /// What our SDKs derive the idempotency keys of a child from.
-    package static let keysName = "raftoral-keys"
+    package static let keysName = SDKName.keysHeader
 
     private let entries: [NumberedFields]
 

@@ -20,9 +20,9 @@ package struct SDKPart: RunPart {
 
     /// Higher values of `lang_used_flags` are choices of the app. Format 1 is that of release 0.5.0, which every worker reads.
     private static let formats: ClosedRange<UInt32> = 2...127
-    private static let headerPrefix = "raftoral-format-"
-    private static let workerKeyPrefix = "raftoral-"
-    private static let waitMarker = "raftoral/wait"
+    private static let headerPrefix = SDKName.formatHeaderPrefix
+    private static let workerKeyPrefix = SDKName.sdkPrefix
+    private static let waitMarker = SDKName.waitMarker
 
     /// 0: any worker may have the run.
     package var format: UInt32 { run.state.sdkFormat }
@@ -55,7 +55,7 @@ package struct SDKPart: RunPart {
             let input = run.history.payloads(ofActivity: scheduledEventID)?.input
         else { return false }
         let encoding = (try? Temporal.Payloads(decoding: input))?.payloads.first?.metadata["encoding"]
-        return encoding?.elementsEqual("raftoral/ticket".utf8) == true
+        return encoding?.elementsEqual(SDKName.ticketEncoding.utf8) == true
     }
 
     /// The end of a task's next deferral. It is scattered, so that many tasks do not return for the same few polls.
@@ -88,7 +88,7 @@ package struct SDKPart: RunPart {
     ///   fields 2 and 3. A format is the first flag, and takes one byte.
     func didCompleteTask(metadata: [UInt8], _ rules: Rules) {
         guard !metadata.isEmpty, rules.knowsSDKFormats,
-            metadata.withUnsafeBytes({ $0.protobufField(3)?.starts(with: "raftoral-".utf8) }) == true
+            metadata.withUnsafeBytes({ $0.protobufField(3)?.starts(with: SDKName.sdkPrefix.utf8) }) == true
         else { return }
         var fields = ProtobufFields(metadata[...])
         while let (field, value) = try? fields.next() {

@@ -248,7 +248,7 @@ struct RunSteps {
             continuesWork = hasPredecessor && start.initiator != .retry && start.initiator != .cronSchedule
         // Field 3 of `WorkflowTaskCompletedMetadata` is the name of the SDK.
         case .workflowTaskCompletedEventAttributes(let task) where !isOfFunction:
-            isOfFunction = NumberedFields(task.sdkMetadata[...]).text(3).hasPrefix("raftoral-")
+            isOfFunction = NumberedFields(task.sdkMetadata[...]).text(3).hasPrefix(SDKName.sdkPrefix)
         case .workflowTaskFailedEventAttributes(let task) where task.cause == .resetWorkflow:
             baseRunID = task.baseRunID
             resetID = id

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralInnerLoops
 import RaftoralEngine
 import RaftoralEngineMessages
@@ -51,7 +52,7 @@ struct AttributeNames {
         return types
     }()
 
-    private static let hasSuccessor = "RaftoralHasSuccessor"
+    private static let hasSuccessor = SDKName.hasSuccessorAttribute
 
     /// Every namespace knows the name.
     static func isBuiltIn(_ name: String) -> Bool {

@@ -223,7 +223,7 @@ struct FencedRun {
         guard start.parentWorkflowExecution == nil || [.retry, .cronSchedule].contains(start.initiator) else { return }
         for event in events {
             guard case .workflowExecutionSignaledEventAttributes(let signal)? = event.attributes,
-                signal.signalName != "raftoral/stream"
+                signal.signalName != SDKName.streamSignal
             else { continue }
             try await source.call(
                 Temporal.SignalWorkflowExecutionRequest(

@@ -2749,10 +2749,22 @@ struct  Raftoral__GetWorkerLimitsResponse
    * the namespace takes calls of objects
    */
   protobuf_c_boolean has_objects;
+  /*
+   * the timeout of a function's run cancels it, so that its sagas compensate
+   */
+  protobuf_c_boolean compensates_timeouts;
+  /*
+   * the header `raftoral-delay` delays any child, and not only a call of an object
+   */
+  protobuf_c_boolean delays_children;
+  /*
+   * the node is for development, so workers check for clocks, random values and changed data
+   */
+  protobuf_c_boolean finds_mistakes;
 };
 #define RAFTORAL__GET_WORKER_LIMITS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_worker_limits_response__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Raftoral__GetNamespaceUsageRequest

@@ -7,11 +7,11 @@ from typing import Any
 
 from ..._wire import schema as pb
 from ..._wire import values
-from ..._wire.codec import KEYS_HEADER
+from ..._wire.names import KEYS_HEADER, MAP_NAME
 from ..._wire.rules import Rules
 from ..context import Context
 from ..run import Run
-from .messages import MAP_FORMAT, MAP_NAME, Start, bundle, fitting_count, item_digest, unbundle
+from .messages import MAP_FORMAT, Start, bundle, fitting_count, item_digest, unbundle
 from .window import Errand, Member, Window
 
 # A batch gives slots back whenever it needs only this part of those that it has kept. That bounds the events in its map's run.

@@ -9,8 +9,9 @@ from ..._errors import Reported
 from ..._wire import schema as pb
 from ..._wire import values
 from ..._wire.messages import duration
+from ..._wire.names import MAP_NAME
 from ..run import Run
-from .messages import MAP_FORMAT, MAP_NAME, Start, bundle, fitting_count, unbundle
+from .messages import MAP_FORMAT, Start, bundle, fitting_count, unbundle
 from .plan import Plan, limits_of, relearn_limits
 from .window import Member, Window
 

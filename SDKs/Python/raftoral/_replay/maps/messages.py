@@ -13,8 +13,6 @@ from ..._errors import UsageError
 from ..._wire import schema as pb
 from ..._wire import values
 
-# The type of a batch, and the name of the signals in both directions.
-MAP_NAME = "raftoral/map"
 MAP_FORMAT = 1
 # An item knows its batch by the id of its parent, also after continue-as-new.
 BATCH_ID = re.compile(r"map-[0-9a-f-]{36}-from-\d+")

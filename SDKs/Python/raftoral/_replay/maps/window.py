@@ -6,11 +6,12 @@ from typing import Any
 from ..._wire import schema as pb
 from ..._wire import values
 from ..._wire.messages import command, duration
+from ..._wire.names import MAP_NAME
 from ..ids import well_formed
 from ..operations import Child
 from ..run import Run
 from ..state import Operation
-from .messages import MAP_NAME, Start
+from .messages import Start
 
 # The pause before a child whose id is taken starts again. It doubles from 1 s.
 RESTART_SECONDS_MAX = 3_600

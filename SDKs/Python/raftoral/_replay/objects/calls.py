@@ -7,9 +7,9 @@ from typing import Any
 from ..._errors import RunFailed
 from ..._wire import schema as pb
 from ..._wire import values
-from ..._wire.codec import KEYS_HEADER
 from ..._wire.failures import ending, error_of
 from ..._wire.messages import command, duration
+from ..._wire.names import DELAY_HEADER, KEYS_HEADER, SAGA_HEADER
 from ..._wire.object_ids import Callee
 from ..._wire.rules import STRICT
 from ..definitions import Definition
@@ -19,10 +19,6 @@ from ..operations import Child
 from ..run import Run
 from ..state import changed
 from .identity import identity
-
-_DELAY_HEADER = "raftoral-delay"
-# The cluster refuses each reset to before such a call, and lets no other run with the same keys join it.
-_SAGA_HEADER = "raftoral-saga"
 
 
 class ObjectCall(Child):
@@ -41,7 +37,7 @@ class ObjectCall(Child):
         attributes = start.start_child_workflow_execution_command_attributes
         self.workflow_id = attributes.workflow_id
         self.keys = values.take(attributes.header.fields[KEYS_HEADER])
-        self.is_in_saga = _SAGA_HEADER in attributes.header.fields
+        self.is_in_saga = SAGA_HEADER in attributes.header.fields
         self.is_awaited = attributes.parent_close_policy != pb.PARENT_CLOSE_POLICY_ABANDON
         # The cancelled tasks that wait for it, from the innermost, with their `cancelling()` after the first request.
         self.levels: dict[Task, int] = {}
@@ -108,9 +104,9 @@ def prepare_call(
     header = run.header_for(keys_name := run.next_id(source), True, is_awaited)
     if "delay" in options:
         span = duration(options["delay"])
-        values.put(span["seconds"] * 1_000 + span["nanos"] // 1_000_000, header.fields[_DELAY_HEADER])
+        values.put(span["seconds"] * 1_000 + span["nanos"] // 1_000_000, header.fields[DELAY_HEADER])
     if run.sagas:
-        values.put(run.first_run_id, header.fields[_SAGA_HEADER])
+        values.put(run.first_run_id, header.fields[SAGA_HEADER])
     operation_id = well_formed(run.next_id(name))
     start = command(
         "start_child_workflow_execution", workflow_id=options.get("id") or callee.workflow_id(run.key(keys_name)), input=whole,

@@ -1,7 +1,7 @@
 // The function of a batch, which all workers have. It never reads an item or a result, so no change of the app's code affects it.
 
 import type { Context } from "../../types";
-import { KEYS_HEADER } from "../../wire/codec";
+import { KEYS_HEADER, MAP_NAME } from "../../wire/names";
 import { decode } from "../../wire/protobuf";
 import type { Payload, Payloads } from "../../wire/schema";
 import { put, sizeOf } from "../../wire/values";
@@ -9,7 +9,7 @@ import type { Startable } from "../host";
 import { uuid5 } from "../ids";
 import type { Operation } from "../operation";
 import type { Run } from "../run";
-import { bundle, fittingCount, itemDigest, MAP_FORMAT, MAP_NAME, type Order, START, unbundle } from "./messages";
+import { bundle, fittingCount, itemDigest, MAP_FORMAT, type Order, START, unbundle } from "./messages";
 import { Member, Window } from "./window";
 
 // A batch gives slots back whenever it needs only this part of those that it has kept. That bounds the events in its map's run.

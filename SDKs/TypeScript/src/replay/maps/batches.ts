@@ -2,11 +2,12 @@
 
 import { duration } from "../../wire/durations";
 import { failureOf } from "../../wire/failures";
+import { MAP_NAME } from "../../wire/names";
 import type { Payloads } from "../../wire/schema";
 import { sizeOf } from "../../wire/values";
 import { uuid5 } from "../ids";
 import type { Run } from "../run";
-import { bundle, fittingCount, MAP_FORMAT, MAP_NAME, type Results, unbundle } from "./messages";
+import { bundle, fittingCount, MAP_FORMAT, type Results, unbundle } from "./messages";
 import { limitsOf, type Plan } from "./plan";
 import { Member, Window } from "./window";
 

@@ -6,8 +6,6 @@ import { decode, encode, type Init } from "../../wire/protobuf";
 import type { Payload, Payloads, StartChildWorkflowExecutionCommandAttributes } from "../../wire/schema";
 import { put, take } from "../../wire/values";
 
-/** The type of a batch, and the name of the signals in both directions. */
-export const MAP_NAME = "raftoral/map";
 export const MAP_FORMAT = 1;
 /** An item knows its batch by the id of its parent, also after continue-as-new. */
 export const BATCH_ID = /^map-[0-9a-f-]{36}-from-\d+$/;

@@ -1,6 +1,7 @@
 // Keeps a bounded number of children running. Events drive it directly, so it wakes the code only at its end.
 
 import { duration } from "../../wire/durations";
+import { MAP_NAME } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
 import { type Command, CommandType, ParentClosePolicy, type Payloads, WorkflowIdReusePolicy } from "../../wire/schema";
 import { pack, sizeOf } from "../../wire/values";
@@ -9,7 +10,7 @@ import { storable } from "../ids";
 import { Operation } from "../operation";
 import { Child } from "../operations";
 import type { Run } from "../run";
-import { MAP_NAME, type Start } from "./messages";
+import type { Start } from "./messages";
 
 // The pause before a child whose id is taken starts again. It doubles from 1 s.
 const RESTART_MILLISECONDS_MAX = 3_600_000;

@@ -1,12 +1,11 @@
 // The operations by which a run calls and reads objects.
 
 import { RunFailed } from "../../errors";
-import { KEYS_HEADER } from "../../wire/codec";
 import { milliseconds } from "../../wire/durations";
 import { ending, errorOf } from "../../wire/failures";
 import { isRecord } from "../../wire/json";
 import type { Model } from "../../wire/models";
-import { DELAY_HEADER, SAGA_HEADER } from "../../wire/names";
+import { DELAY_HEADER, KEYS_HEADER, SAGA_HEADER } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
 import { type Notes, notesOf, STRICT, withNotes } from "../../wire/rules";
 import { type Command, CommandType, type Header, ParentClosePolicy, type Payloads } from "../../wire/schema";

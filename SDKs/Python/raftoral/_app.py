@@ -105,13 +105,11 @@ class App:
     `build` pins each run to the build that began it. After `lease`, another worker takes over from one that has died.
     Its default is 10 s, and 60 s once the app has connected with a `store`.
 
-    `on_max_attempts` says what a step does that has used up its attempts, unless it has that option itself: "pause" waits for an
-    operator, and "fail" raises `StepFailed`. With None, the namespace decides. Serving raises `UsageError` if the app chooses to
-    pause, and the server cannot.
+    `on_max_attempts` says what a step does that has used up its attempts, unless it has that option itself: "pause", the default,
+    waits for an operator, and "fail" raises `StepFailed`.
 
-    `strict=True` turns two risks into errors: a value that loses data when it is stored, and a change of code
-    that a waiting run might misread. It also makes "pause" the default. Choose it for all new apps. A run keeps the choice with
-    which it began.
+    `strict=False` accepts two risks: values that lose a part when they are stored, and repeated steps without ids, whose keys then
+    go by position. A run keeps the choice with which it began.
     """
 
     def __init__(
@@ -121,7 +119,7 @@ class App:
         build: str | None = None,
         lease: Duration | None = None,
         on_max_attempts: Literal["pause", "fail"] | None = None,
-        strict: bool = False,
+        strict: bool = True,
     ) -> None:
         self._has_default_lease = lease is None
         lease = 10 if lease is None else lease
@@ -129,7 +127,7 @@ class App:
             raise ValueError("an app needs the name of a queue, and a lease from 1 to 120 s")
         check_choice(on_max_attempts)
         self.queue, self._build, self._lease = queue, build, seconds(lease)
-        self._on_max_attempts = on_max_attempts or ("pause" if strict else None)
+        self._on_max_attempts = on_max_attempts or "pause"
         self._is_strict = strict
         self._functions: dict[str, Function[..., Any]] = {}
         self._objects: dict[str, ObjectClass[Any]] = {}

@@ -5,7 +5,7 @@ import { disposable } from "./client/disposable";
 import { Limits } from "./client/limits";
 import { ClassDefinition } from "./client/objects";
 import { UsageError } from "./errors";
-import type { ConnectOptions, Duration, Schema, ServeOptions, StepOptions } from "./options";
+import type { ConnectOptions, Duration, Schema, ServeOptions } from "./options";
 import { isIsolated } from "./replay/isolation";
 import { checkChoice } from "./replay/operations";
 import { checkRuntime } from "./replay/runtime";
@@ -44,7 +44,7 @@ export class App {
   /** @internal */
   private readonly hasDefaultLease: boolean;
   /** @internal */
-  readonly onMaxAttempts: StepOptions["onMaxAttempts"];
+  readonly onMaxAttempts: "pause" | "fail";
   /** @internal */
   readonly definitions = new Map<string, Definition>();
   /** @internal */
@@ -62,21 +62,20 @@ export class App {
    * `build` pins each run to the build that began it. After `lease`, another worker takes over from one that has died.
    * Its default is 10 s, and 60 s once the app has connected with a `store`.
    *
-   * `onMaxAttempts` is the default for the app's steps. Without it, the namespace decides. `serve` throws `UsageError` if the
-   * app chooses to pause, and the server cannot.
+   * `onMaxAttempts` says what a step does that has used up its attempts, unless it has that option itself: "pause", the default,
+   * waits for an operator, and "fail" throws `StepFailed`.
    *
-   * `strict` turns two risks into errors: a value that loses data when it is stored, and changed code that a replay cannot
-   * verify. It also makes "pause" the default of `onMaxAttempts`. A run stays as strict as it began. Choose it for a new app:
-   * `new App("orders", { strict: true })`.
+   * `strict: false` accepts two risks: values that lose a part when they are stored, and repeated steps without ids, whose keys
+   * then go by position. A run keeps the choice with which it began.
    */
   constructor(
     readonly queue: string,
     options: { build?: string; lease?: Duration; onMaxAttempts?: "pause" | "fail"; strict?: boolean } = {},
   ) {
     checkNames(options, ["build", "lease", "onMaxAttempts", "strict"]);
-    this.isStrict = Boolean(options.strict);
+    this.isStrict = Boolean(options.strict ?? true);
     checkChoice(options.onMaxAttempts);
-    this.onMaxAttempts = options.onMaxAttempts ?? (this.isStrict ? "pause" : undefined);
+    this.onMaxAttempts = options.onMaxAttempts ?? "pause";
     this.clients = new Clients(queue, this.isStrict);
     this.limits = new Limits(queue);
     this.build = options.build;

@@ -7,7 +7,6 @@ from typing import Any, NoReturn, Protocol
 from .._errors import UsageError
 from .._replay.operations import Step
 from .._wire import schema as pb
-from .._wire.names import PAUSE_ENTRY
 
 
 class _Execution(Protocol):
@@ -38,12 +37,8 @@ class Attempt:
         return step.run.key(step.id)
 
     def _lack_key(self, message: str) -> NoReturn:
-        """A bug must neither start a compensation nor skip one. So these steps pause, even if they catch the error."""
-        error = UsageError(message)
-        step = self._execution.step
-        chooses_pause = PAUSE_ENTRY in self._execution.task.retry_policy.non_retryable_error_types
-        if step.compensation or step.is_bound or chooses_pause or step.run.rules.is_strict:
-            self._execution.unknown_key = error
+        """A bug must neither start a compensation nor skip one. So the step pauses, even if it catches the error."""
+        self._execution.unknown_key = error = UsageError(message)
         raise error
 
     @property

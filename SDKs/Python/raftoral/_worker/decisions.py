@@ -37,8 +37,8 @@ def repeat_seconds(lease: float) -> float:
 
 class Decisions:
     sent = 0.0
-    # A new step that chooses to pause or has the option `undo`, unless the server is known to offer these.
-    pausing: Activity | None = None
+    # A new step with the option `undo`, unless the server is known to offer that.
+    bound: Activity | None = None
     # A new call of an object, unless the server is known to have objects.
     calling: ObjectCall | None = None
 
@@ -131,8 +131,8 @@ class Decisions:
             step_count += is_step
             if isinstance(operation, Step) and steps.reserve(operation):
                 self.eager[operation.id] = operation
-            if not can_pause and isinstance(operation, Activity) and (operation.is_bound or operation.on_max_attempts == "pause"):
-                self.pausing = operation
+            if not can_pause and isinstance(operation, Activity) and operation.is_bound:
+                self.bound = operation
             run.unsent.pop(operation.id).write(completion)
             if not is_step:
                 byte_count += commands[-1].ByteSize()
@@ -155,7 +155,7 @@ class Decisions:
 
     def needs_preparation(self, completion: Completion) -> bool:
         is_large = self.entry.run.has_store and self.worker.channel.transfers.is_large(completion)
-        return bool(self.worker.client.settings.codec or self.pausing or self.calling or is_large)
+        return bool(self.worker.client.settings.codec or self.bound or self.calling or is_large)
 
     def needs_room_in_parent(self, completion: Completion) -> bool:
         run = self.entry.run

@@ -2,25 +2,26 @@
 
 import asyncio
 import contextlib
-import os
 import uuid
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from datetime import timedelta
 from typing import Any, Protocol
 
-from .._client.client import CONNECT_SECONDS, Client
+from .._client.client import Client
 from .._client.functions import Target
 from .._client.limits import Limits
 from .._client.loops import are_threads_greenlets
 from .._client.schedules import Declarations
 from .._errors import UsageError, log
 from .._replay.definitions import ClassDefinition, Definition
+from .._replay.formats import FORMAT
 from .._replay.run import Run
 from .._replay.variables import snapshot
 from .._wire import schema as pb
 from .._wire.messages import Duration, seconds
+from .._wire.names import SDK_PREFIX
 from .._wire.settings import ConnectOptions
-from . import databases, forks
+from . import forks
 from .attempt import Middleware
 from .builds import warn_of_first_build
 from .cache import CACHED_RUN_COUNT
@@ -36,8 +37,8 @@ TICK_SECONDS = 0.1
 LIMITS_SECONDS = 30
 # How long a start waits for its schedules: before it polls, so that a refused app usually takes no work, and then while it serves.
 _DECLARE_SECONDS_BEFORE, _DECLARE_SECONDS_AFTER = 0.5, 4.5
-# The server gives the tasks of a run with history format 2 only to workers whose key ends so.
-_FORMAT_SUFFIX = "/raftoral-2"
+# The server gives the tasks of a run only to workers whose key ends with its history format, or a newer one.
+_FORMAT_SUFFIX = f"/{SDK_PREFIX}{FORMAT}"
 
 
 class ServeOptions(ConnectOptions, total=False):
@@ -56,13 +57,10 @@ class _App(Protocol):
     queue: str
     _build: str | None
     _lease: float
-    _is_strict: bool
     _limits: Limits
     _step_queues: list[str]
     _schedules: dict[str, str | timedelta]
 
-    @property
-    def _on_max_attempts(self) -> str | None: ...
     @property
     def _functions(self) -> Mapping[str, Target]: ...
     @property
@@ -82,15 +80,11 @@ def _queues(app: _App, options: ServeOptions) -> list[str]:
 
 def _check_gevent(app: _App) -> None:
     """Steps that yield to gevent work. Native threads would break those, because its sockets belong to one thread."""
-    if not are_threads_greenlets():
-        return
-    problem = (
-        f"gevent has patched this process, so the steps of '{app.queue}' share the thread of the event loop. There, a blocking call "
-        "lets steps lose their leases and run again, and Django refuses queries: serve in a process without gevent, and connect here"
-    )
-    if app._is_strict or databases.configured() and not os.environ.get("DJANGO_ALLOW_ASYNC_UNSAFE"):
-        raise UsageError(problem)
-    log.warning("%s", problem)
+    if are_threads_greenlets():
+        raise UsageError(
+            f"gevent has patched this process, so the steps of '{app.queue}' share the thread of the event loop. There, a blocking call "
+            "lets steps lose their leases and run again, and Django refuses queries: serve in a process without gevent, and connect here"
+        )
 
 
 class Worker:
@@ -155,8 +149,6 @@ class Worker:
             if not objects._methods:
                 raise UsageError(f"the class {name} has no methods, so all its calls would fail: import their modules first")
             await self.client.require_objects(name)
-        if self.app._on_max_attempts == "pause":
-            await self.client.require_pauses(f"the app '{self.app.queue}'", CONNECT_SECONDS)
         await self.app._limits.declare(self.client)
         declarations = Declarations(self.client, [(self.app._functions[name], when) for name, when in self.schedules.items()])
         await declarations.wait(_DECLARE_SECONDS_BEFORE)

@@ -145,8 +145,8 @@ class WorkflowTask(Decisions):
     async def prepare(self, completion: Completion, moves_all: bool = False) -> Completion:
         if self.calling:
             await self.worker.client.require_objects(f"'{self.calling.callee.object_id}'", self.worker.lease)
-        if self.pausing:
-            await self.worker.client.require_pauses(f"the step {self.pausing.id}", self.worker.lease, self.pausing.is_bound)
+        if self.bound:
+            await self.worker.client.require_pauses(f"the step {self.bound.id}", self.worker.lease, True)
         run = self.entry.run
         # A run of format 1 keeps the cluster's limit, and has no references.
         if run.has_store and run.rules.format > 1:

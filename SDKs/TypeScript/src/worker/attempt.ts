@@ -31,10 +31,9 @@ export class StepAttempt implements Attempt {
     return this.#lackKey(error);
   }
 
-  /** A bug must neither start a compensation nor skip one. So these steps pause, even if they catch the error. */
+  /** A bug must neither start a compensation nor skip one. So the step pauses, even if it catches the error. */
   #lackKey(error: Error): never {
-    const { isCompensation, isBound, choosesPause, run } = this.#step;
-    if (isCompensation || isBound || choosesPause || run.rules.isStrict) this.#execution.unknownKey = error;
+    this.#execution.unknownKey = error;
     throw error;
   }
 

@@ -80,8 +80,8 @@ export class Decisions {
   byteCount = 0;
   /** The slots that it has claimed for eager attempts. */
   reservedCount = 0;
-  /** A new step that chooses to pause or has the option `undo`, unless the server is known to offer these. */
-  pausing?: Activity;
+  /** A new step with the option `undo`, unless the server is known to offer that. */
+  bound?: Activity;
   /** A new call or read of an object, unless the server is known to have objects. */
   calling?: Operation;
   closing?: Init<api.Command>;
@@ -147,7 +147,7 @@ export class Decisions {
       byteCount += operation.inputByteCount;
       if (operation instanceof Step) this.reserve(operation);
       if (!hasObjects && (operation instanceof Call || operation instanceof Read)) this.calling = operation;
-      if (!canPause && operation instanceof Activity && (operation.isBound || operation.choosesPause)) this.pausing = operation;
+      if (!canPause && operation instanceof Activity && operation.isBound) this.bound = operation;
       const isShown = operation instanceof Wait && run.rules.format > 1;
       completion.commands.push(isShown ? summarized(operation.command, operation.describe()) : operation.command);
       run.unsent.delete(operation);
@@ -184,7 +184,7 @@ export class Decisions {
   canJoinResult(): boolean {
     const { byteCount } = this;
     const { client } = this.worker;
-    if (this.pausing || this.calling || byteCount > Math.min(FINISH_BYTE_COUNT_MAX, client.channel.transfers.inlineByteCountMax))
+    if (this.bound || this.calling || byteCount > Math.min(FINISH_BYTE_COUNT_MAX, client.channel.transfers.inlineByteCountMax))
       return false;
     return !(needsRoom(client, byteCount) && sendsResults(this.entry.run, this.closing));
   }

@@ -81,9 +81,9 @@ export class Turn {
       const feed = this.feedOf(events);
       if (client.limits.finishesSteps) this.observe(events);
       if (!(await isolated(() => this.decide(feed), runs.variables))) await this.resume(feed);
-      const { completion, pausing, calling, closing } = decisions;
+      const { completion, bound, calling, closing } = decisions;
       if (calling) await client.requireObjects(calling.id, worker.app.lease);
-      if (pausing) await client.requirePauses(`the step ${pausing.id}`, worker.app.lease, pausing.isBound);
+      if (bound) await client.requirePauses(`the step ${bound.id}`, worker.app.lease, true);
       const common = runs.cache.countMax && !worker.isStopping ? runs.stickyFields : runs.plainFields;
       const { run } = this.entry;
       const whole = client.encode(COMPLETE, completion, common);

@@ -12,7 +12,9 @@ import type { Host } from "../replay/host";
 import type { Step } from "../replay/operations";
 import type { StepBody } from "../types";
 import { milliseconds } from "../wire/durations";
+import { SDK_PREFIX } from "../wire/names";
 import type { Init } from "../wire/protobuf";
+import { STRICT } from "../wire/rules";
 import * as api from "../wire/schema";
 import { CONNECT_OPTIONS } from "../wire/settings";
 import { warnOfFirstBuild } from "./builds";
@@ -27,8 +29,8 @@ const TICK_MILLISECONDS = 100;
 const LIMITS_MILLISECONDS = 30_000;
 // How long a start waits for its schedules: before it polls, so that a refused app usually takes no work, and then while it serves.
 const [DECLARE_MILLISECONDS_BEFORE, DECLARE_MILLISECONDS_AFTER] = [500, 4_500];
-// The server gives the tasks of a run with history format 2 only to workers whose key ends so.
-const FORMAT_SUFFIX = "/raftoral-2";
+// The server gives the tasks of a run only to workers whose key ends with its history format, or a newer one.
+const FORMAT_SUFFIX = `/${SDK_PREFIX}${STRICT.format}`;
 
 type App = Host["app"] & {
   readonly build?: string;
@@ -108,7 +110,6 @@ export class Worker implements Host {
   /** Calls `serves` before the first step can begin. */
   async start(serves: () => void): Promise<void> {
     for (const name of this.app.classes.keys()) await this.client.requireObjects(name, CONNECT_MILLISECONDS);
-    if (this.app.onMaxAttempts === "pause") await this.client.requirePauses(`the app '${this.app.queue}'`, CONNECT_MILLISECONDS);
     await this.app.limits.declare(this.client);
     const schedules = this.isDeployed ? [...this.app.definitions.values()].flatMap((one) => one.declaration() ?? []) : [];
     const declarations = new Declarations(this.client, schedules);

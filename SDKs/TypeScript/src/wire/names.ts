@@ -78,6 +78,10 @@ export const CHOSEN_ID_HEADER = "raftoral-chosen-id";
 export const REASON_DOMAIN = "raftoral";
 /** The reason of an error: a restore has dropped events that the caller has read. */
 export const REWOUND_REASON = "HISTORY_REWOUND";
+/** The reason of an error: the cluster has stopped for a planned switch to its standby. */
+export const SWITCH_REASON = "STANDBY_SWITCH";
+/** The reason of an error: the key of an object has too many waiting calls. */
+export const BACKLOG_REASON = "BACKLOG_FULL";
 /** The reason of an error: the id belongs to a request with another name or other bytes. */
 export const ID_IN_USE_REASON = "ID_IN_USE";
 /** The metadata of ID_IN_USE that names the run which has got the first request. */

@@ -80,6 +80,10 @@ package enum SDKName {
     package static let reasonDomain = "raftoral"
     /// The reason of an error: a restore has dropped events that the caller has read.
     package static let rewoundReason = "HISTORY_REWOUND"
+    /// The reason of an error: the cluster has stopped for a planned switch to its standby.
+    package static let switchReason = "STANDBY_SWITCH"
+    /// The reason of an error: the key of an object has too many waiting calls.
+    package static let backlogReason = "BACKLOG_FULL"
     /// The reason of an error: the id belongs to a request with another name or other bytes.
     package static let idInUseReason = "ID_IN_USE"
     /// The metadata of ID_IN_USE that names the run which has got the first request.

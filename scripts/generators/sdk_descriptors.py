@@ -45,7 +45,21 @@ def roots() -> list[Descriptor]:
         for kind in ("Request", "Response")
     ]
     names += [f"update.v1.{name}" for name in ("Request", "Acceptance", "Rejection", "Response")]
+    # It has the fields of `google.rpc.Status`, the content of the trailer `grpc-status-details-bin`.
+    names.append("common.v1.GrpcStatus")
     return [message_type(f"temporal.api.{name}") for name in names]
+
+
+def error_info_file() -> descriptor_pb2.FileDescriptorProto:
+    """`google.rpc.ErrorInfo`, which the package `temporalio` lacks."""
+    file = descriptor_pb2.FileDescriptorProto(name="google/rpc/error_details.proto", package="google.rpc", syntax="proto3")
+    info = file.message_type.add(name="ErrorInfo")
+    entry = info.nested_type.add(name="MetadataEntry", options={"map_entry": True})
+    for message, names in (info, ("reason", "domain")), (entry, ("key", "value")):
+        for number, name in enumerate(names, 1):
+            message.field.add(name=name, number=number, type="TYPE_STRING", label="LABEL_OPTIONAL")
+    info.field.add(name="metadata", number=3, type="TYPE_MESSAGE", label="LABEL_REPEATED", type_name=".google.rpc.ErrorInfo.MetadataEntry")
+    return file
 
 
 def own_file(own: Path) -> descriptor_pb2.FileDescriptorProto:
@@ -75,7 +89,7 @@ def descriptors(own: Path) -> descriptor_pb2.FileDescriptorSet:
     result = descriptor_pb2.FileDescriptorSet()
     for name in TopologicalSorter(imports).static_order():
         result.file.add(name=name, syntax="proto3", dependency=imports[name]).MergeFrom(pruned(files[name], set(types)))
-    result.file.append(own_file(own))
+    result.file.extend([own_file(own), error_info_file()])
     return result
 
 

@@ -17,8 +17,8 @@ from ._testing.server import program
 
 __all__ = [
     "App", "Attempt", "BlockingClient", "BlockingHandle", "BlockingScheduleHandle", "BoundMethod", "CallError", "Chunk", "Codec",
-    "Context", "Failed", "Function", "Handle", "Method", "ObjectClass", "ObjectContext", "Payload", "RunDescription", "RunFailed",
-    "RunInfo", "ScheduleHandle", "Status", "StepFailed", "StepInfo", "TimedOut", "UsageError", "WaitInfo", "attempt", "program",
+    "Context", "Failed", "Function", "Handle", "IdInUse", "Method", "ObjectClass", "ObjectContext", "Payload", "RunDescription",
+    "RunFailed", "RunInfo", "ScheduleHandle", "Status", "StepFailed", "StepInfo", "TimedOut", "UsageError", "WaitInfo", "attempt", "program",
 ]  # fmt: skip
 
 if TYPE_CHECKING:

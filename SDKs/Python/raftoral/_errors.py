@@ -2,7 +2,7 @@
 
 import functools
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 log = logging.getLogger("raftoral")
@@ -91,6 +91,14 @@ class UsageError(RuntimeError):
     """The program uses the SDK incorrectly. The message says how to fix it."""
 
 
+class IdInUse(UsageError):
+    """`id` already stands for a request with another function, method, name or input. This request has had no effect."""
+
+    def __init__(self, message: str, id: str = "") -> None:
+        super().__init__(message)
+        self.id = id
+
+
 class Mismatch(UsageError):
     """The code does not fit the history of its run."""
 
@@ -104,8 +112,14 @@ class Unfit(UsageError, ValueError):
 
 
 class CallError(Exception):
-    """The cluster rejected a request, or did not respond in time. `code` is the gRPC status, such as `NOT_FOUND`."""
+    """The cluster rejected a request, or did not respond in time. `code` is the gRPC status, such as `NOT_FOUND`.
 
+    `reason` tells errors with one code apart, such as `BACKLOG_FULL`. It is empty if the cluster gives none.
+    """
+
+    reason = ""
+    # What the cluster has added to the reason.
+    _metadata: Mapping[str, str] = {}
     # A try of the call may have reached a node that has not refused it.
     _is_in_doubt = False
 

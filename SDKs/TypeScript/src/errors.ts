@@ -48,6 +48,16 @@ export class Cancelled extends NamedError {}
 /** The program uses the SDK incorrectly. The message says how to fix it. */
 export class UsageError extends NamedError {}
 
+/** `id` already stands for a request with another function, method, name or input. This request has had no effect. */
+export class IdInUse extends UsageError {
+  constructor(
+    message: string,
+    readonly id: string,
+  ) {
+    super(message);
+  }
+}
+
 /** @internal The code does not fit the history of its run. */
 export class Mismatch extends UsageError {}
 
@@ -59,6 +69,11 @@ export class Unfit extends UsageError {}
 
 /** The cluster rejected a request, or did not respond in time. `code` is the gRPC status, such as `NOT_FOUND`. */
 export class CallError extends NamedError {
+  /** Tells errors with one code apart, such as `BACKLOG_FULL`. It is empty if the cluster gives none. */
+  readonly reason: string = "";
+  /** @internal What the cluster has added to the reason. */
+  readonly metadata: Readonly<Record<string, string>> = {};
+
   constructor(
     readonly code: string,
     message: string,
@@ -74,6 +89,7 @@ for (const [id, kind] of Object.entries({
   TimedOut,
   Cancelled,
   UsageError,
+  IdInUse,
   Mismatch,
   CallError,
 })) {

@@ -41,6 +41,8 @@ export interface StartOptions<T = unknown> {
   fairnessKey?: string;
   attributes?: Readonly<Record<string, string | number | boolean | readonly string[]>>;
   signal?: readonly [Signal<unknown, T> | string, T];
+  /** The id of that signal, which then acts once. It needs the option `id`. */
+  signalId?: string;
 }
 
 /** The options of an object's call. An `id` belongs to its key, and acts once. A delayed call holds no key until it is due. */

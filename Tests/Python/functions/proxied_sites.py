@@ -37,5 +37,5 @@ def shorten_leases(site, seconds):
     site.hooks |= {POLL: poll, "RespondWorkflowTaskCompleted": complete}
 
 
-def refusal(code, text="not now"):
-    return lambda call: call.fail(code, text)
+def refusal(code, text="not now", reason=None):
+    return lambda call: call.fail(code, text, reason)

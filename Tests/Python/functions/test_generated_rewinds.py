@@ -52,7 +52,7 @@ class Cluster:
             return None
         if call.request.next_page_token:
             self.lost.pop()
-            call.fail(StatusCode.FAILED_PRECONDITION, "time went back")
+            call.fail(StatusCode.FAILED_PRECONDITION, "the history is rewound", "HISTORY_REWOUND")
         return call.types[1](history={"events": self.lost[-1] if self.lost else self.events}, next_page_token=b"more" * bool(self.lost))
 
 
@@ -94,12 +94,15 @@ def test_a_reader_has_all_values_or_an_error(caller, address, seed):
                 assert shown(chunks[: index + 1] + rest) == wanted
 
 
-def test_cursors_without_a_time_work_and_rewinds_have_a_limit(caller, address):
+@pytest.mark.parametrize("library", [False, True], ids=["builtin", "library"])
+def test_cursors_without_a_time_work_and_rewinds_have_a_limit(caller, address, library):
     cluster = Cluster()
     for step in STEPS:
         cluster.emit(step)
     cluster.finish()
     with Proxy(address, cluster.answer) as mock:
         assert [chunk["step"] for chunk in caller(mock.address, "stream", after="run:3:1")] == ["say#1"]
+        cluster.lost = [cluster.events[:3]] * REWIND_COUNT_MAX
+        assert caller(mock.address, "stream", after=None, library=library)[-1]["step"] == "say#1"
         cluster.lost = [cluster.events[:3]] * (REWIND_COUNT_MAX + 1)
-        assert "time went back" in caller(mock.address, "stream", after=None)
+        assert "the history is rewound" in caller(mock.address, "stream", after=None, library=library)

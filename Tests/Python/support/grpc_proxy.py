@@ -5,6 +5,7 @@ import functools
 
 import grpc
 from google.protobuf import descriptor_pool, message_factory
+from temporalio.api.common.v1 import GrpcStatus
 
 from support.temporal_player import SERVICES
 
@@ -51,7 +52,11 @@ class ProxiedCall:
         """The server's response. Its error is raised, and reaches the caller unless the hook catches it."""
         return self.response(self.begin(channel).result())
 
-    def fail(self, code, message="the proxy fails this call"):
+    def fail(self, code, message="the proxy fails this call", reason=None):
+        if reason:
+            # `google.rpc.ErrorInfo`, with its reason and its domain.
+            info = {"type_url": "type.googleapis.com/google.rpc.ErrorInfo", "value": b"\n%c%b\x12\x08raftoral" % (len(reason), reason.encode())}
+            self.context.set_trailing_metadata([("grpc-status-details-bin", GrpcStatus(details=[info]).SerializeToString())])
         self.context.abort(code, message)
 
 

@@ -14,7 +14,7 @@ from typing import Any, Literal
 from .._errors import CallError, UsageError
 from .._wire import schema as pb
 from .._wire import values
-from .._wire.names import BATCH_COUNT_MARK, STREAM_SIGNAL
+from .._wire.names import BATCH_COUNT_MARK, REWOUND_REASON, STREAM_SIGNAL
 from .client import Client
 from .runs import next_run_id, successor
 
@@ -184,7 +184,7 @@ async def read_stream(client: Client, workflow_id: str, cursor: str) -> AsyncIte
                         yield chunk
         except CallError as error:
             rewind_count += 1
-            if error.code != "FAILED_PRECONDITION" or "time went back" not in error.message or rewind_count > REWIND_COUNT_MAX:
+            if error.reason != REWOUND_REASON or rewind_count > REWIND_COUNT_MAX:
                 raise
             for chunk in position.rewind(reader.shown) if event.event_id >= position.event_id else ():
                 yield chunk

@@ -13,12 +13,13 @@ from .._errors import CallError, log
 from .codec import convert
 from .http2 import HTTP2Link
 from .link import UNSENT, Link, Peers
+from .names import BACKLOG_REASON, SWITCH_REASON
 from .pace import POLL_METHODS, SLOW_SECONDS, UNPACED_METHODS, Pace
 from .pool import Method, Request, Response
 from .readers import offload_readable
 from .references import REFERENCE_ENCODING
 from .settings import Settings
-from .statuses import refuses_backlog, refuses_size
+from .statuses import reason_in, refuses_size
 from .transfers import Transfers
 
 # The connections of one client. Further calls wait for room.
@@ -32,8 +33,6 @@ UNAVAILABLE_COUNT_MAX = 3
 BACKOFF_SECONDS_MIN, BACKOFF_SECONDS_MAX = 0.05, 1.0
 # A wait that fails after this time was held, and then ended by a proxy.
 HELD_SECONDS_MIN = 0.9
-# With these words a cluster announces a planned switch.
-_SWITCH_WORDS = "for a switch to its standby"
 PASSING_CODES = {"UNAVAILABLE", "RESOURCE_EXHAUSTED", "DEADLINE_EXCEEDED", "ABORTED", "CANCELLED", "INTERNAL"}
 
 M = TypeVar("M", bound=Message)
@@ -54,6 +53,8 @@ class Call:
     turn = 0
     pause = 0.01
     began = until = 0.0
+    # The reason of the last attempt's failure.
+    info = reason_in(b"")
 
     def __init__(
         self, channel: "Channel", method: Method[Any, Any], data: bytes, answered: Answered[Any], timeout: float, patience: float
@@ -104,7 +105,9 @@ class Call:
         if code == UNSENT:
             self.until = self.until and self.until + now - self.began
             return self.attempt()
-        if refuses_backlog(code, text):
+        self.info = reason_in(self.link.details(sent) if sent else b"")
+        # Retries would only move the backlog of an object's key into its callers.
+        if self.info.reason == BACKLOG_REASON:
             return self.give_up(code, text)
         self.until = self.until or now + self.patience
         is_too_large = refuses_size(code, text, len(self.data))
@@ -112,7 +115,7 @@ class Call:
             self.note_doubt(sent)
         if code == "UNAVAILABLE":
             channel.distrust(self.link)
-            if _SWITCH_WORDS in text:
+            if self.info.reason == SWITCH_REASON:
                 channel.switch_announced = now
             text = channel.explain(text, self.turn, self.link.may_have_sent(sent))
         if code == "UNAUTHENTICATED" and not self.has_renewed:
@@ -139,7 +142,9 @@ class Call:
 
     def give_up(self, code: str, text: str, kind: type[CallError] = CallError) -> None:
         self.channel.calls.remove(self)
-        self.answered(self.error(code, text, kind), None)
+        error = self.error(code, text, kind)
+        error.reason, error._metadata = self.info.reason, dict(self.info.metadata)
+        self.answered(error, None)
 
     def cancel(self) -> None:
         self.channel.calls.discard(self)

@@ -2,6 +2,7 @@
 
 import abc
 import asyncio
+import base64
 import struct
 from typing import Any, cast
 
@@ -177,6 +178,13 @@ class Connection(asyncio.Protocol, abc.ABC):
         for call in self.uploads:
             if call.used < self.stream_window:
                 call.deadline = self.age + call.timeout + TICK_SECONDS
+
+    def details(self, call: Any) -> bytes:
+        try:
+            # gRPC's servers may leave out the padding.
+            return base64.b64decode(call.fields.get(b"grpc-status-details-bin", b"") + b"==")
+        except ValueError:
+            return b""
 
     def may_have_sent(self, call: Any) -> bool:
         return bool(call.id)

@@ -14,6 +14,8 @@ from .settings import read_text
 SMALL_BYTE_COUNT_MAX = 16 << 10
 UPLOAD_BYTES_PER_SECOND_MIN = 4 << 10
 _UPLOAD_PING_SECONDS = 30
+# The code, the answer or the message, and the details of a failure.
+_Ending = tuple[str, bytes, bytes]
 
 
 def _ping_options(pause: float, patience: float) -> dict[str, int]:
@@ -26,7 +28,7 @@ def _ping_options(pause: float, patience: float) -> dict[str, int]:
 class GrpcioLink:
     def __init__(self, peers: Peers, turn: int, delay: float) -> None:
         self.peers, self.loop, self.is_open = peers, asyncio.get_running_loop(), True
-        self.calls: set[asyncio.Task[tuple[str, bytes]]] = set()
+        self.calls: set[asyncio.Task[_Ending]] = set()
         self.uploads: dict[Any, int] = {}
         self.dialed: float | None = None
         self.opening = self.loop.create_task(self.open(turn, delay))
@@ -63,19 +65,19 @@ class GrpcioLink:
         return self.is_open and len(self.calls) < self.peers.stream_count_max
 
     def call(self, path: str, request: bytes, timeout: float, done: Done) -> object:
-        def end(task: asyncio.Task[tuple[str, bytes]]) -> None:
+        def end(task: asyncio.Task[_Ending]) -> None:
             self.calls.remove(task)
             if not self.is_open and not self.calls:
                 self.close()
             if not task.cancelled():
-                done(*task.result())
+                done(*task.result()[:2])
 
         task = self.loop.create_task(self.exchange(path, request, timeout))
         task.add_done_callback(end)
         self.calls.add(task)
         return task
 
-    async def exchange(self, path: str, request: bytes, timeout: float) -> tuple[str, bytes]:
+    async def exchange(self, path: str, request: bytes, timeout: float) -> _Ending:
         metadata = [("supported-features", "follows-next-run-id")]
         metadata += [("authorization", f"Bearer {self.peers.token}")] if self.peers.token else []
         call, is_upload = None, len(request) > SMALL_BYTE_COUNT_MAX
@@ -90,20 +92,20 @@ class GrpcioLink:
         except grpc.aio.AioRpcError as error:
             if channel.get_state() != grpc.ChannelConnectivity.READY:
                 self.lose_node()
-            return error.code().name, (error.details() or "").encode()
+            return error.code().name, (error.details() or "").encode(), (error.trailing_metadata() or {}).get("grpc-status-details-bin", b"")
         except (OSError, ValueError, UsageError, grpc.aio.UsageError) as error:
             self.is_open = False
-            return "UNAVAILABLE", str(error).encode()
+            return "UNAVAILABLE", str(error).encode(), b""
         except asyncio.CancelledError:
             if (task := asyncio.current_task()) and task.cancelling():
                 raise
-            return "UNAVAILABLE", b"the connection is lost"
+            return "UNAVAILABLE", b"the connection is lost", b""
         finally:
             self.uploads.pop(call, None)
         if self.dialed:
             self.peers.note_connection(self.loop.time() - self.dialed)
             self.dialed = None
-        return "OK", answer
+        return "OK", answer, b""
 
     def lose_node(self) -> None:
         if self.is_open and self.dialed and self.loop.time() - self.dialed > self.peers.pong_seconds:
@@ -112,6 +114,9 @@ class GrpcioLink:
         # Their own pings would notice it only after the leases have ended.
         for upload in self.uploads:
             upload.cancel()
+
+    def details(self, call: Any) -> bytes:
+        return bytes(call.result()[2])
 
     def may_have_sent(self, call: object) -> bool:
         """The library does not tell."""

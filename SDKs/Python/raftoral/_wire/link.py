@@ -88,6 +88,9 @@ class Link(Protocol):
     def call(self, path: str, request: bytes, timeout: float, done: Done) -> object:
         """Returns what `cancel` takes. `timeout` does not run while the request or the answer makes progress."""
 
+    def details(self, call: object) -> bytes:
+        """The trailer `grpc-status-details-bin` of a call that has ended."""
+
     def may_have_sent(self, call: object) -> bool: ...
     def cancel(self, call: object) -> None: ...
     def close(self, reason: str = ...) -> None: ...

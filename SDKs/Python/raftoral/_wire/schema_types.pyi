@@ -352,6 +352,12 @@ class WorkflowTaskCompletedMetadata(_Base):
     sdk_version: str
     def __init__(self, *, core_used_flags: Iterable[int] | None = ..., lang_used_flags: Iterable[int] | None = ..., sdk_name: str | None = ..., sdk_version: str | None = ...) -> None: ...
 
+class GrpcStatus(_Base):
+    code: int
+    message: str
+    details: Final[RepeatedCompositeFieldContainer[Any]]
+    def __init__(self, *, code: int | None = ..., message: str | None = ..., details: Iterable[Any | _Fields] | None = ...) -> None: ...
+
 class Message(_Base):
     id: str
     protocol_instance_id: str
@@ -3028,6 +3034,12 @@ class ListedObject(_Base):
     changed_milliseconds: int
     open_call_count: int
     def __init__(self, *, object_class: str | None = ..., key: str | None = ..., state_byte_count: int | None = ..., changed_milliseconds: int | None = ..., open_call_count: int | None = ...) -> None: ...
+
+class ErrorInfo(_Base):
+    reason: str
+    domain: str
+    metadata: Final[ScalarMap[str, str]]
+    def __init__(self, *, reason: str | None = ..., domain: str | None = ..., metadata: Mapping[str, str] | None = ...) -> None: ...
 
 LockTimeSkipping: Final[Method[LockTimeSkippingRequest, LockTimeSkippingResponse]]
 UnlockTimeSkipping: Final[Method[UnlockTimeSkippingRequest, UnlockTimeSkippingResponse]]

@@ -1,6 +1,12 @@
-"""The status of a call that a proxy or HTTP/2 itself has ended."""
+"""The status of a failed call, whether a node, a proxy or HTTP/2 itself has ended it."""
 
+import contextlib
 import re
+
+from google.protobuf.message import DecodeError
+
+from . import schema as pb
+from .names import REASON_DOMAIN
 
 CODES = (
     "OK", "CANCELLED", "UNKNOWN", "INVALID_ARGUMENT", "DEADLINE_EXCEEDED", "NOT_FOUND", "ALREADY_EXISTS", "PERMISSION_DENIED",
@@ -22,13 +28,20 @@ _SIZE_WORDS = re.compile(
 )
 
 
-def refuses_backlog(code: str, text: str) -> bool:
-    """The key of an object has too many waiting calls. Retries would only move that backlog into the callers."""
-    return code == "RESOURCE_EXHAUSTED" and "has a backlog of" in text
+def reason_in(details: bytes) -> pb.ErrorInfo:
+    """Reads the trailer `grpc-status-details-bin`. The result is empty unless a Raftoral node has given a reason."""
+    with contextlib.suppress(DecodeError):
+        for box in pb.GrpcStatus.FromString(details).details:
+            if box.type_url.endswith("/google.rpc.ErrorInfo") and (info := pb.ErrorInfo.FromString(box.value)).domain == REASON_DOMAIN:
+                return info
+    return pb.ErrorInfo()
 
 
 def refuses_size(code: str, text: str, byte_count: int) -> bool:
-    """gRPC has one code for an overload, which passes, and for a request that is too large. Only the words differ."""
+    """gRPC has one code for an overload, which passes, and for a request that is too large.
+
+    Proxies and gRPC's libraries give no reason for these, so only their words tell.
+    """
     if code == "RESOURCE_EXHAUSTED" and byte_count > _REQUEST_BYTE_COUNT_MAX:
         return True
     return code in ("RESOURCE_EXHAUSTED", "UNKNOWN") and bool(_SIZE_WORDS.search(text))

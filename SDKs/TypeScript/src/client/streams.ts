@@ -6,10 +6,10 @@
 import { CallError, Unfit, UsageError } from "../errors";
 import type { Chunk } from "../types";
 import { lengthOf } from "../wire/durations";
-import { BATCH_COUNT_MARK, STREAM_SIGNAL } from "../wire/names";
+import { BATCH_COUNT_MARK, REWOUND_REASON, STREAM_SIGNAL } from "../wire/names";
 import { FORMAT_2 } from "../wire/rules";
 import { EventType, type HistoryEvent, type Payload, WorkflowTaskFailedCause } from "../wire/schema";
-import { type Client, codeOf } from "./client";
+import type { Client } from "./client";
 import { nextRunId, successor } from "./runs";
 
 // How often one reader starts again because the cluster has lost what it had read. Then it gets the error.
@@ -210,7 +210,7 @@ export async function* readStream(
     try {
       for await (const page of pages(position.runId)) for (last of page) yield* position.chunks(last, reader.read(last));
     } catch (error) {
-      const isRewind = codeOf(error) === "FAILED_PRECONDITION" && String(error).includes("time went back");
+      const isRewind = error instanceof CallError && error.reason === REWOUND_REASON;
       if (!isRewind || ++rewindCount > REWIND_COUNT_MAX) throw error;
       if (last && last.eventId >= position.eventId) yield* position.rewind(reader.restart([...reader.shown]));
       continue;

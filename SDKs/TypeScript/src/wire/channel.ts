@@ -5,13 +5,13 @@ import { CallError } from "../errors";
 import { FrameLink } from "./http2";
 import { LibraryLink } from "./library";
 import { type Link, type Stream, UNSENT } from "./link";
-import { REFERENCE_ENCODING } from "./names";
+import { BACKLOG_REASON, REFERENCE_ENCODING, SWITCH_REASON } from "./names";
 import { Pace, POLL_METHODS, SLOW_MILLISECONDS, UNPACED_METHODS } from "./pace";
 import { Peers } from "./peers";
 import { decode } from "./protobuf";
 import type { Messages } from "./schema";
 import type { Settings } from "./settings";
-import { refusesBacklog, refusesSize } from "./statuses";
+import { reasonIn, refusesSize } from "./statuses";
 import { type Place, Roster } from "./tables";
 import { Transfers } from "./transfers";
 import { TASK_METHODS } from "./unread";
@@ -27,8 +27,6 @@ const UNAVAILABLE_COUNT_MAX = 3;
 const [BACKOFF_MILLISECONDS_MIN, BACKOFF_MILLISECONDS_MAX] = [50, 1_000];
 // A wait that fails after this time was held, and then ended by a proxy.
 const HELD_MILLISECONDS_MIN = 900;
-// With these words a cluster announces a planned switch.
-const SWITCH_WORDS = "for a switch to its standby";
 export const PASSING_CODES = ["UNAVAILABLE", "RESOURCE_EXHAUSTED", "DEADLINE_EXCEEDED", "ABORTED", "CANCELLED", "INTERNAL"];
 
 export type MethodName = { [K in keyof Messages]: K extends `${infer Name}Response` ? Name : never }[keyof Messages];
@@ -160,9 +158,11 @@ class Call {
     }
     this.until ??= now + (this.options.patience ?? this.channel.settings.timeout);
     if (code === "UNAVAILABLE" && this.link) this.channel.distrust(this.link);
-    if (code === "UNAVAILABLE" && text.includes(SWITCH_WORDS)) this.channel.switchAnnounced = now;
+    const { reason = "", metadata = {} } = reasonIn(this.stream?.fields) ?? {};
+    if (reason === SWITCH_REASON) this.channel.switchAnnounced = now;
     const told = code === "UNAVAILABLE" ? this.channel.explain(text, this.turn, Boolean(this.stream?.id)) : text;
-    const isPassing = PASSING_CODES.includes(code) && !refusesBacklog(code, text);
+    // A retry would hide a key's full backlog from its caller, and let later calls overtake this one.
+    const isPassing = PASSING_CODES.includes(code) && reason !== BACKLOG_REASON;
     const isTooLarge = refusesSize(code, text, this.data.length);
     if (this.stream?.id && (isPassing || code === "UNKNOWN") && !isTooLarge) this.isInDoubt = true;
     this.stream = undefined;
@@ -178,7 +178,7 @@ class Call {
       setTimeout(() => this.attempt(), (this.pause * (1 + Math.random())) / 2);
       this.pause = Math.min(1_000, 2 * this.pause);
     } else {
-      this.cancel(new CallError(code, `${this.name}: ${told}`));
+      this.cancel(Object.assign(new CallError(code, `${this.name}: ${told}`), { reason, metadata }));
     }
   }
 

@@ -1,4 +1,8 @@
-// The status of a call that a proxy or HTTP/2 itself has ended.
+// The status of a failed call, whether a node, a proxy or HTTP/2 itself has ended it.
+
+import { REASON_DOMAIN } from "./names";
+import { decode } from "./protobuf";
+import type { ErrorInfo } from "./schema";
 
 export const CODES =
   `OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEEDED NOT_FOUND ALREADY_EXISTS PERMISSION_DENIED RESOURCE_EXHAUSTED
@@ -18,13 +22,23 @@ const REQUEST_BYTE_COUNT_MAX = 4 << 20;
 const SIZE_WORDS =
   /(HTTP|status:) 413\b|(payload|entity) too large|received message.{0,30} larger than max|message exceeds maximum size/i;
 
-/** gRPC has one code for an overload, which passes, and for a request that is too large. Only the words differ. */
+/**
+ * gRPC has one code for an overload, which passes, and for a request that is too large.
+ * Proxies and gRPC's libraries give no reason for these, so only their words tell.
+ */
 export function refusesSize(code: string, text: string, byteCount: number): boolean {
   if (code === "RESOURCE_EXHAUSTED" && byteCount > REQUEST_BYTE_COUNT_MAX) return true;
   return (code === "RESOURCE_EXHAUSTED" || code === "UNKNOWN") && SIZE_WORDS.test(text);
 }
 
-/** A retry would hide a key's full backlog from its caller, and let later calls overtake this one. */
-export function refusesBacklog(code: string, text: string): boolean {
-  return code === "RESOURCE_EXHAUSTED" && text.includes("has a backlog of");
+/** The reason that a Raftoral node has given in the trailers of a failed call. */
+export function reasonIn(trailers: Record<string, unknown> = {}): ErrorInfo | undefined {
+  try {
+    return decode("GrpcStatus", Buffer.from(String(trailers["grpc-status-details-bin"] ?? ""), "base64"))
+      .details.filter((box) => box.typeUrl.endsWith("/google.rpc.ErrorInfo"))
+      .map((box) => decode("ErrorInfo", box.value))
+      .find((info) => info.domain === REASON_DOMAIN);
+  } catch {
+    return undefined;
+  }
 }

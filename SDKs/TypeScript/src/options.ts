@@ -16,6 +16,9 @@ export type Validation<T> =
   | { readonly issues: readonly { readonly message: string }[] };
 
 export interface StepOptions {
+  /** What the step acts on, such as an invoice's number. It decides the key, and may occur once for each name in a run. */
+  id?: string | number | bigint;
+  /** The default is 43, which lasts about an hour. */
   attempts?: number;
   timeout?: Duration;
   backoff?: Duration;
@@ -93,7 +96,7 @@ export interface ConnectOptions {
 
 /** One execution of a step. */
 export interface Attempt {
-  /** The idempotency key. It is the same for all attempts of the step, also after a repair. */
+  /** The idempotency key: the same for all attempts, also after a repair. A step that repeats a name needs an `id` to read it. */
   readonly key: string;
   /** In a compensation, the key of the step that has it as an option, or that directly followed its `undo`. */
   readonly undoneKey: string;

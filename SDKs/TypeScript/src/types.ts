@@ -21,7 +21,7 @@ export type StepBody<T = unknown> = (attempt: Attempt) => T | PromiseLike<T>;
 /** Registers a compensation. Call it before the step, because a failed step may have acted. */
 export type Undo = (name: string, body: StepBody, options?: StepOptions) => void;
 
-/** The option that binds a compensation to its step, within a saga. Both pause, unless they or the app choose otherwise. */
+/** The option that binds a compensation to its step, within a saga. The compensation inherits the `id`. */
 interface Undoable<T> {
   /** The compensation, run after the step's last attempt. Even without a `result` the step may have acted: use `undoneKey`. */
   undo?: (attempt: Attempt, result: T | undefined) => unknown;
@@ -45,11 +45,19 @@ export interface Context {
   /** Whether the history has become long, and no update is running. */
   readonly shouldContinueAsNew: boolean;
 
-  /** Runs `body` with retries, and returns its stored result or throws `StepFailed`. Use `key` to make its effects idempotent. */
+  /**
+   * Runs `body` with retries, and returns its stored result or throws `StepFailed`. Use `key` to make its effects idempotent,
+   * and give the steps of a loop ids: `ctx.step("charge", ({ key }) => charge(invoice, key), { id: invoice.number })`.
+   * The function's return waits for it, even if nothing awaits it.
+   */
   step<T>(name: string, body: StepBody, options: StepOptions & Undoable<T> & { schema: Schema<T> }): Promise<T>;
   step<T>(name: string, body: StepBody<T>, options?: StepOptions & Undoable<Stored<T>>): Promise<Stored<T>>;
   /** Runs an activity of a Temporal worker. */
-  activity<T = unknown>(name: string, args: unknown[], options: StepOptions & { queue: string; schema?: Schema<T> }): Promise<T>;
+  activity<T = unknown>(
+    name: string,
+    args: unknown[],
+    options: Omit<StepOptions, "id"> & { queue: string; schema?: Schema<T> },
+  ): Promise<T>;
   /** Calls an object. If the call completes despite a cancellation, it returns, and the next wait throws `Cancelled`. */
   child<A extends unknown[], R>(fn: BoundMethod<A, R>, ...args: A): Promise<R>;
   /** Runs another function with its own history. Throws `RunFailed`. */
@@ -94,7 +102,7 @@ export interface Context {
 
   /** Registers a handler for `Handle.query`. It must not change state, and still responds after the run has ended. */
   onQuery<A extends unknown[] = never[]>(name: string, handler: ((...args: A) => unknown) & Carried<A>): void;
-  /** The handler gets a context of its own before the arguments. In a strict app, it needs that to run steps or to wait. */
+  /** The handler gets a context of its own before the arguments. It needs that to run steps or to wait. */
   onUpdate<A extends unknown[]>(
     name: string,
     handler: ((ctx: Context, ...args: A) => unknown) & Carried<A>,
@@ -117,13 +125,13 @@ export interface Context {
   uuid(): string;
   /** Guards a code change: false if the run passed this point before the patch existed. */
   patched(name: string): boolean;
-  /** Replaces `patched` once only the new branch remains. A strict run that has taken the old one stalls. */
+  /** Replaces `patched` once only the new branch remains. A run that has taken the old one stalls. */
   deprecatePatch(name: string): void;
   /** Sets search attributes. `null` removes one. */
   setAttributes(attributes: Record<string, string | number | boolean | Date | string[] | null>): void;
   /** Shows up to 2 KiB of JSON to lists and handles, without a worker. No codec encodes it. `null` removes it. */
   setProgress(progress: unknown): void;
-  /** `return ctx.continueAsNew(…)` begins the function again with an empty history. Unread signals pass to the new run. */
+  /** `return ctx.continueAsNew(…)` begins the function again with an empty history. Unread signals pass to the new run. Not within a saga. */
   continueAsNew(...args: unknown[]): never;
 }
 

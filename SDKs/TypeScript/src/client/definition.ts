@@ -7,7 +7,7 @@ import type { Context, DurableFunction } from "../types";
 import { packAttributes } from "../wire/attributes";
 import { duration } from "../wire/durations";
 import { keyAttribute, keyText } from "../wire/flow-keys";
-import { FORMAT_HEADER } from "../wire/names";
+import { FORMAT_HEADER, REFERENCES_HEADER } from "../wire/formats";
 import { has, type Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { checkNames } from "../wire/settings";
@@ -64,7 +64,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     const input = rules.pack(args, what, client.settings.logger);
     const start = this.startFields(id, input, true, this.keyOf(args));
     if (this.declared.schema) await rules.validated(rules.unpack(input), this.declared.schema, what);
-    if (this.body) start.header = { fields: { [FORMAT_HEADER]: put(undefined) } };
+    if (this.body) start.header = { fields: { [REFERENCES_HEADER]: put(undefined) } };
     await this.app.limits.declare(client);
     return setSchedule(client, this, id, when, start);
   }

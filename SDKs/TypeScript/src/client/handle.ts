@@ -6,7 +6,7 @@ import type { RunDescription, Status } from "../runs";
 import type { Chunk, Handle, Signal } from "../types";
 import { ending, errorOf } from "../wire/failures";
 import { has, type Init } from "../wire/protobuf";
-import { FORMAT_2, type Rules, STRICT } from "../wire/rules";
+import { LENIENT, type Rules, STRICT } from "../wire/rules";
 import * as api from "../wire/schema";
 import { Pause } from "./answers";
 import { type Client, codeOf } from "./client";
@@ -37,7 +37,7 @@ export interface Target {
 }
 
 export function rulesOf(app: Owner): Rules {
-  return app.isStrict ? STRICT : FORMAT_2;
+  return app.isStrict ? STRICT : LENIENT;
 }
 
 export async function packSignal(
@@ -92,7 +92,7 @@ export class RunHandle implements Handle<unknown> {
     const client = this.client();
     const packed = signal ? undefined : await this.#shortcut;
     if (packed) return this.#rules.unpack(packed);
-    const run = !this.#runId && this.#rules.isStrict ? await this.info(signal) : undefined;
+    const run = this.#runId ? undefined : await this.info(signal);
     if (run) await checkOwner(client, this.#target, run, OWNER_REMEDY);
     const last = await lastEvent(client, this.id, run?.execution.runId ?? this.#runId, signal);
     if (last.eventType === api.EventType.WORKFLOW_EXECUTION_COMPLETED)

@@ -7,7 +7,7 @@ import type { Duration } from "../options";
 import { PASSING_CODES } from "../wire/channel";
 import { duration } from "../wire/durations";
 import { storedKey } from "../wire/flow-keys";
-import { FORMAT_HEADER } from "../wire/names";
+import { REFERENCES_HEADER } from "../wire/formats";
 import type { Init } from "../wire/protobuf";
 import type * as api from "../wire/schema";
 import { put } from "../wire/values";
@@ -63,7 +63,7 @@ async function declareSchedule(client: Client, { scheduleId, when, start, isStri
   const text = key === undefined ? String(when) : `${when} for ${key}`;
   // Stored schedules have this text. With another, the declaration would count as changed, and undo an operator's changes.
   const declared = put(isStrict ? `${text} (strict)` : text);
-  const header = { fields: { [FORMAT_HEADER]: put(undefined) } };
+  const header = { fields: { [REFERENCES_HEADER]: put(undefined) } };
   const schedule: Init<api.Schedule> = {
     spec: specOf(when),
     action: { startWorkflow: { ...start, header, memo: { fields: { schedule: declared } } } },

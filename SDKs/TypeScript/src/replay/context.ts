@@ -6,6 +6,7 @@ import type { Context, Racer, Signal, StepBody, Undo } from "../types";
 import { reservedRefusal } from "../wire/attributes";
 import { milliseconds } from "../wire/durations";
 import type { Model } from "../wire/models";
+import { DELAY_HEADER } from "../wire/names";
 import { checkKey } from "../wire/object-ids";
 import { CommandType, ParentClosePolicy } from "../wire/schema";
 import { checkNames } from "../wire/settings";
@@ -17,7 +18,7 @@ import { planMap } from "./maps/plan";
 import { isCallable, PlannedCall, Read } from "./objects/calls";
 import type { Holder } from "./objects/holder";
 import { type Branch, Operation } from "./operation";
-import { Activity, CancelRequest, Child, checkOptions, checkStep, Step, Wait } from "./operations";
+import { Activity, CancelRequest, Child, checkOptions, checkStep, delayOf, isWithinSaga, Step, Wait } from "./operations";
 import { checkTakesContext, innermost, ownerOf } from "./ownership";
 import { showProgress } from "./progress";
 import { race } from "./races";
@@ -29,6 +30,10 @@ import type { DrawKind } from "./seen";
 import { scopes } from "./state";
 import type { Handler } from "./updates";
 import { attached } from "./variables";
+
+const TIMEOUT_REMEDY =
+  "the run has a timeout, at which this server would skip the compensations of its saga: upgrade the server, or start the run " +
+  "without a timeout, and race the saga against ctx.sleep";
 
 type Options = StepOptions & { schema?: Schema<unknown> };
 
@@ -143,21 +148,22 @@ class RunContext implements Context {
       return undo === undefined ? this.step(name, body, others) : boundStep(run, this.#scope, name, body, others, undo).promise;
     }
     checkStep(run, name, body, options);
-    const id = run.stepId(name);
-    run.offerKey(id);
-    const step = new Step(run, id, name, body, options ?? {});
+    const identity = run.identify(name, options?.id);
+    run.offerKey(identity);
+    const step = new Step(run, identity, name, body, options ?? {});
     step.schema = options?.schema;
-
     return step.promise;
   }
 
   activity(name: string, args: unknown[], options: Options = {}): Promise<never> {
     const run: Run = this.#run;
+    if (options.id !== undefined)
+      run.refuse(`the activity ${name} has no idempotency key, and so takes no id: pass that as an argument`);
     checkOptions(options);
     if ((options.queue ?? run.queue) === run.queue)
       run.refuse(`Temporal's workers have their own queue: give ${name} the option queue`);
     const input = run.store(args, `the input of ${name}`);
-    const activity = new Activity(run, run.stepId(name).id, name, options, input);
+    const activity = new Activity(run, run.identify(name).place, name, options, input);
     return Object.assign(activity, { schema: options.schema, inputByteCount: sizeOf(input) }).promise;
   }
 
@@ -177,13 +183,16 @@ class RunContext implements Context {
     const control = run.nextId(`child ${fn.name}`);
     // The parent's own id would grow with each generation. A reset starts a child with a generated id again.
     const { id = `${fn.name}-${uuid5(run.originalId, control)}`, reuse = !fn.chosen.id, delay, signal } = fn.chosen;
-    if (delay || signal) run.refuse("a child can have no delay or signal: sleep before it, or send the signal after its start");
+    if (signal) run.refuse("a child cannot start with a signal: send that with ctx.send after its start");
+    if (delay)
+      run.require("delaysChildren", `this server cannot delay the child ${fn.name}: upgrade it, or let the child sleep first`);
     const input = run.store(args, `the input of ${fn.name}`);
     const header = run.headerFor(
       run.nextId(`keys ${fn.name} ${fn.chosen.id ?? ""} ${digest(input)}`),
       Boolean(fn.body),
       isAwaited,
     );
+    if (delay) header.fields[DELAY_HEADER] = delayOf(delay);
     const parentClosePolicy = isAwaited ? ParentClosePolicy.REQUEST_CANCEL : ParentClosePolicy.ABANDON;
     const fields = fn.startFields(id, input, reuse, run.childKey(fn, args));
     const child = new Child(run, control, {
@@ -264,6 +273,7 @@ class RunContext implements Context {
 
   saga<T>(block: (ctx: Context & Undo) => Promise<T>): Promise<T> {
     checkTakesContext(this.#run, block, "ctx.saga(async (ctx) => …)");
+    if (this.#run.hasTimeout && this.#run.rules.hasSafeEnds) this.#run.require("compensatesTimeouts", TIMEOUT_REMEDY);
     const saga = new Saga(this.#run, this.#run.scope());
     return saga.guard((undo) => block(callable(this.#contextOf(saga), undo)));
   }
@@ -304,7 +314,7 @@ class RunContext implements Context {
   }
 
   async now(): Promise<Date> {
-    const step = new Step(this.#run, this.#run.stepId("now"), "now", async () => new Date().toISOString(), {});
+    const step = new Step(this.#run, this.#run.identify("now"), "now", async () => new Date().toISOString(), {});
     step.isClock = true;
     return new Date(await step.promise);
   }
@@ -334,7 +344,9 @@ class RunContext implements Context {
   setAttributes(attributes: Record<string, unknown>): void {
     const run = this.#run;
     // Programs of release 0.5 may set the other reserved names, which change nothing about a run.
-    const refusal = reservedRefusal(Object.keys(attributes).filter((name) => run.rules.isStrict || name.startsWith("Raftoral")));
+    const refusal = reservedRefusal(
+      Object.keys(attributes).filter((name) => run.rules.checksChanges || name.startsWith("Raftoral")),
+    );
     if (refusal && !run.isReplaying) run.refuse(refusal);
     const entries = Object.entries(attributes).map(([name, value]) => [name, put(value ?? null)] as const);
     for (const [name, payload] of entries) {
@@ -362,6 +374,8 @@ class RunContext implements Context {
     if (run.holder) run.refuse("a method cannot continue as new: start the next call with ctx.startChild, and return");
     if (run.updates?.runningCount)
       run.refuse("the next run would lack what a running update still changes: first await ctx.waitForUpdates()");
+    if (run.rules.hasSafeEnds && (isWithinSaga(this.#scope) || isWithinSaga(run.scope())))
+      run.refuse("the next run could not compensate the steps of this saga: call ctx.continueAsNew after the saga has ended");
     run.nextKey = run.keyOf(run.host.app.definition(run.name), args);
     run.continuation = run.store(args, "the input of the next run");
     return run.continuation as never;

@@ -7,9 +7,11 @@ import { isCallId } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { newContext } from "./context";
+import { recordedId } from "./ids";
 import { batchFunction } from "./maps/batch";
+import { CALL_REMEDY } from "./objects/calls";
 import type { Operation } from "./operation";
-import { type Activity, CancelRequest, type Child, type Step, ticketOf, type Wait } from "./operations";
+import { type Activity, CancelRequest, type Child, labelOf, Step, type Wait } from "./operations";
 import { inheritProgress } from "./progress";
 import type { Run } from "./run";
 import { mismatch } from "./verdict";
@@ -17,9 +19,9 @@ import { mismatch } from "./verdict";
 const REUSE_REMEDY = "a child can take a used id only after its run has ended, with the option reuse";
 const SERVER_ATTRIBUTES = /^(Temporal|Raftoral|BuildIds|BinaryChecksums)/;
 
-function match<T extends Operation>(run: Run, id: string, eventId: number): T {
+function match<T extends Operation>(run: Run, id: string, eventId: number, stepId?: string): T {
   const operation = run.open.get(id);
-  if (!operation?.command) throw mismatch(run, eventId, id || "a command of another SDK");
+  if (!operation?.command) throw mismatch(run, eventId, labelOf(id, stepId) || "a command of another SDK");
   run.unsent.delete(operation);
   run.recorded.set(eventId, operation);
   operation.eventId = eventId;
@@ -48,10 +50,17 @@ function stepFailed(run: Run, event: Init<api.ActivityTaskFailedEventAttributes>
     failure: cause = ending("Cancelled", "the step was cancelled"),
   } = event;
   const step = ended<Activity>(run, scheduledEventId);
-  if (cause.source === PAUSE_SOURCE && run.rules.format > 1) {
+  if (cause.source === PAUSE_SOURCE && run.rules.stallsOnMistakes) {
     run.refuse(
       `${step?.id} may have acted, and this server cannot pause it: ${cause.message}. ` +
         "Deploy a fix, and reset the workflow to before the step",
+    );
+  }
+  if (retryState === api.RetryState.MAXIMUM_ATTEMPTS_REACHED && step?.choosesPause && !step.isUnwanted) {
+    run.require(
+      "pausesSteps",
+      `${step.id} has used up its attempts, and this server cannot pause it: ${cause.message}. ` +
+        'Reset the workflow to before the step, or deploy onMaxAttempts: "fail" to let the function get the failure',
     );
   }
   const activityFailureInfo = {
@@ -125,7 +134,8 @@ const HANDLERS: Handlers = {
   },
 
   activityTaskScheduled(run, event, id) {
-    match<Step>(run, event.activityId, id).ticket = ticketOf(event.input);
+    const step = match(run, event.activityId, id, recordedId(event.input));
+    if (step instanceof Step) step.noteRecord(event.input);
   },
   activityTaskCompleted: (run, event) => ended(run, event.scheduledEventId)?.complete(event.result),
   activityTaskFailed: stepFailed,
@@ -159,13 +169,11 @@ const HANDLERS: Handlers = {
   childWorkflowExecutionCanceled: (run, event) => childFailed(run, event, ending("Cancelled", "the child has no result")),
   childWorkflowExecutionTimedOut: (run, event) => childFailed(run, event, ending("TimedOut", "the child has no result")),
   childWorkflowExecutionTerminated: (run, event) => childFailed(run, event, ending("Terminated", "the child has no result")),
-  startChildWorkflowExecutionFailed: (run, event) =>
-    childFailed(
-      run,
-      event,
-      ending("NotStarted", `${words(api.StartChildWorkflowExecutionFailedCause[event.cause])}: ${REUSE_REMEDY}`),
-      event.cause,
-    ),
+  startChildWorkflowExecutionFailed(run, event) {
+    const remedy = isCallId(event.workflowId) ? CALL_REMEDY : REUSE_REMEDY;
+    const reason = words(api.StartChildWorkflowExecutionFailedCause[event.cause]);
+    childFailed(run, event, ending("NotStarted", `${reason}: ${remedy}`), event.cause);
+  },
 
   requestCancelExternalWorkflowExecutionInitiated(run, { control }, id) {
     if (control.startsWith(CancelRequest.PREFIX)) match(run, control, id);

@@ -1,13 +1,14 @@
 // Gives a run the events of its history, one at a time, and lets the code run until it is blocked after each.
 // A live run takes the same path as a replay, so races have the same winner.
 
+import { UsageError } from "../errors";
 import { PIN_MARKER, SEEN_MARKER, UNFIT_MARKER, WAIT_MARKER, WAKE_SIGNAL } from "../wire/names";
 import { calledKey } from "../wire/object-ids";
-import { FORMAT_2, STRICT } from "../wire/rules";
+import { LENIENT, recordedRules, STRICT } from "../wire/rules";
 import { EventType, type HistoryEvent } from "../wire/schema";
 import { encodingOf, take, unpack } from "../wire/values";
 import { apply } from "./events";
-import { rulesOf } from "./formats";
+import { recordedId } from "./ids";
 import { PATCH_MARKER } from "./markers";
 import { grantIn, Holder } from "./objects/holder";
 import type { PatchRecord } from "./patches";
@@ -41,16 +42,33 @@ function holderOf(run: Run, events: HistoryEvent[]): Holder | undefined {
   return new Holder(run, served, key, state.payloads[0]);
 }
 
-/** The code of a workflow task runs before the events that record its rules and its markers. */
+function recordsCommand(event: HistoryEvent, id: string): boolean {
+  return [
+    event.activityTaskScheduledEventAttributes.activityId,
+    event.timerStartedEventAttributes.timerId,
+    event.startChildWorkflowExecutionInitiatedEventAttributes.control,
+    event.signalExternalWorkflowExecutionInitiatedEventAttributes.control,
+    event.requestCancelExternalWorkflowExecutionInitiatedEventAttributes.control,
+  ].includes(id);
+}
+
+/** The code of a workflow task runs before the events that record its rules, its markers and the ids of its steps. */
 function lookAhead(run: Run, events: HistoryEvent[]): void {
-  const [recorded] = events
-    .filter((event) => event.eventType === WORKFLOW_TASK_COMPLETED)
-    .map((event) => rulesOf(event.workflowTaskCompletedEventAttributes.sdkMetadata.langUsedFlags));
+  const first = events.find((event) => event.eventType === WORKFLOW_TASK_COMPLETED);
+  const recorded = first && recordedRules(first.workflowTaskCompletedEventAttributes.sdkMetadata.langUsedFlags);
+  if (first && !recorded) throw new UsageError("a newer SDK has written this history: upgrade the package raftoral");
   run.holder = holderOf(run, events);
   run.isClosed = recorded !== undefined && isOwnEnd(events[events.length - 1]);
-  run.rules = recorded ?? (run.host.app.isStrict || run.holder ? STRICT : FORMAT_2);
-  if (run.rules.format > 1) run.seen = new Seen();
-  for (const event of events) if (event.eventType === MARKER_RECORDED) readMarker(run, event);
+  run.rules = recorded ?? (run.host.app.isStrict || run.holder ? STRICT : LENIENT);
+  if (run.rules.recordsSeen) run.seen = new Seen();
+  if (run.rules.followedJoins) run.isRecorded = (id) => events.some((event) => recordsCommand(event, id));
+  for (const event of events) {
+    if (event.eventType === MARKER_RECORDED) readMarker(run, event);
+    if (event.eventType !== EventType.ACTIVITY_TASK_SCHEDULED) continue;
+    const { activityId, input } = event.activityTaskScheduledEventAttributes;
+    const id = recordedId(input);
+    if (id !== undefined) run.places.reserve(activityId, id);
+  }
 }
 
 /** The first feed of a run takes the whole history. Later ones skip what the run has read. */
@@ -105,6 +123,7 @@ export class Feed {
       verdict?.observe(event);
     }
     run.isReplaying = false;
+    run.isRecorded = undefined;
     verdict?.conclude();
     run.awaitsVerdict = false;
     return true;

@@ -1,6 +1,6 @@
 // What a run needs of the layers above it.
 
-import type { CallOptions, Logger, Schema, StartOptions, StepOptions } from "../options";
+import type { CallOptions, Logger, Schema, StartOptions } from "../options";
 import type { Context } from "../types";
 import type { Model } from "../wire/models";
 import type { Init } from "../wire/protobuf";
@@ -38,20 +38,23 @@ export interface Limits {
   payloadBytes: number;
 }
 
+/** What only some servers do. */
+export type Ability = "pausesSteps" | "compensatesTimeouts" | "delaysChildren";
+
 /** A worker, or the replay of an export. */
 export interface Host {
   readonly app: {
     readonly queue: string;
     readonly lease: number;
     readonly isStrict: boolean;
-    readonly onMaxAttempts: StepOptions["onMaxAttempts"];
+    readonly onMaxAttempts: "pause" | "fail";
     readonly classes: ReadonlyMap<string, ServedClass>;
     definition(name: string): Startable;
     readonly clients: { inStepOf<T>(worker: object, body: () => T): T };
   };
   readonly logger: Logger;
   readonly client?: {
-    readonly limits: Limits;
+    readonly limits: Limits & Record<Ability, boolean>;
     learnLimits(): unknown;
     readState(className: string, key: string): Promise<Payload | undefined>;
   };

@@ -1,10 +1,11 @@
-// The ids of steps, from which their idempotency keys follow.
+// The places and the ids of steps, from which their idempotency keys follow.
 //
-// An id is a name and its occurrence. If the occurrence depends on which of several results came first, a restore or a reset can
-// give it to another step. Such a step runs, but has no key.
+// A place is a name and its occurrence, such as `charge#2`, and names the step in the history. A reset, a restore or a deploy can
+// give a later place to another item. So only an id, or the first place of a name, makes a safe key.
 
 import { createHash } from "node:crypto";
 import { StringDecoder } from "node:string_decoder";
+import { STEP_ID_KEY } from "../wire/names";
 import { encode } from "../wire/protobuf";
 import { withoutNotes } from "../wire/rules";
 import type { Payloads } from "../wire/schema";
@@ -20,74 +21,86 @@ export function cut(text: string, byteCountMax: number): string {
   return new StringDecoder().write(Buffer.from(text).subarray(0, byteCountMax));
 }
 
+function shortened(name: string): string {
+  return `${cut(name, KEPT_BYTE_COUNT)}~${createHash("sha256").update(name, "utf16le").digest("hex").slice(0, 32)}`;
+}
+
 /** Names come from data. One that a server would refuse or change is cut, and a hash keeps it apart from others. */
 export function storable(name: string, suffix = ""): string {
   const id = name + suffix;
   const isShort = 3 * id.length <= ID_BYTE_COUNT_MAX || Buffer.byteLength(id) <= ID_BYTE_COUNT_MAX;
-  if (isShort && !LONE_SURROGATE.test(name)) return id;
-  return `${cut(name, KEPT_BYTE_COUNT)}~${createHash("sha256").update(name, "utf16le").digest("hex").slice(0, 32)}${suffix}`;
+  return isShort && !LONE_SURROGATE.test(name) ? id : shortened(name) + suffix;
 }
 
-/** What the code does between two waits. Its cause is the moment that began the operation which has woken it. */
-export interface Moment {
-  first: number;
-  /** The moment after a race or a saga stands for all those within it. */
-  last: number;
-  cause?: Moment;
-  /** What else it has waited for, if it is the part of its cause that follows `Promise.all` or a relative. */
-  joined?: Point[];
+export interface StepIdentity {
+  readonly place: string;
+  /** With the prefix of its compensation or its update. */
+  readonly name: string;
+  /** What the code has given. Once the step is scheduled, the record decides. */
+  id: string | undefined;
+  readonly hasKeyByPlace: boolean;
 }
 
-/** A place within a moment. */
-export interface Point {
-  moment: Moment;
-  stepCount: number;
+/** None for a repeated step that needs an id. */
+export function keyOf(base: string, { place, name, id, hasKeyByPlace }: StepIdentity): string | undefined {
+  if (id !== undefined) return uuid5(uuid5(base, `id ${storable(name)}`), id);
+  return hasKeyByPlace ? uuid5(base, place) : undefined;
 }
 
-/** The last step of a name. */
-interface Use extends Point {
-  count: number;
-  hasKey: boolean;
-  /** Whether it or a former one owes its key to a join. */
-  needsJoin: boolean;
+/** The id in the ticket of a scheduled step. */
+export function recordedId(input: Payloads): string | undefined {
+  return input.payloads[0]?.metadata[STEP_ID_KEY]?.toString();
 }
 
-function followsByCauses(moment: Moment, former: Use): boolean {
-  // Numbers do not tell the code after a join from the other branches of its moment.
-  if (former.needsJoin && former.moment.joined) return false;
-  let cause: Moment | undefined = moment;
-  while (cause && cause.first > former.moment.last) cause = cause.cause;
-  return cause !== undefined && cause.last >= former.moment.last;
+/** The places that a history gives to ids, and those that the code has taken since. */
+class Reservations {
+  /** By name and id. */
+  readonly places = new Map<string, string>();
+  readonly reserved = new Set<string>();
+  readonly taken = new Set<string>();
+  /** By name, the last number of a step whose id has no record. It skips the reserved places. */
+  readonly numbers = new Map<string, number>();
 }
 
-function followsByJoins(moment: Moment, former: Use): boolean {
-  const found = new Set([moment]);
-  for (const one of found) {
-    if (one === former.moment) return true;
-    if (one.cause && one.cause.last >= former.moment.last) found.add(one.cause);
-    for (const point of one.joined ?? []) if (point.stepCount >= former.stepCount) found.add(point.moment);
-  }
-  return false;
-}
-
-export interface StepID {
-  id: string;
-  hasKey: boolean;
-}
-
-export class StepIDs {
+export class Places {
   count = 0;
-  private readonly uses = new Map<string, Use>();
+  private readonly numbers = new Map<string, number>();
+  private usedIds?: Set<string>;
+  private reservations?: Reservations;
 
-  /** A repeated name keeps its key if its former use has led to this one. */
-  next(name: string, moment: Moment): StepID {
-    const former = this.uses.get(name);
-    const isDirect = !former || followsByCauses(moment, former);
-    const hasKey = !former || (former.hasKey && (isDirect || followsByJoins(moment, former)));
-    const count = (former?.count ?? 0) + 1;
+  /** A replay calls it for all recorded ids before the code begins, so that their steps may come in any order. */
+  reserve(place: string, id: string): void {
+    this.reservations ??= new Reservations();
+    this.reservations.places.set(JSON.stringify([place.slice(0, place.lastIndexOf("#")), id]), place);
+    this.reservations.reserved.add(place);
+  }
+
+  /** None if another step has this name and id. With `isPositional`, each place makes a key. */
+  next(name: string, id: string | undefined, isPositional: boolean): StepIdentity | undefined {
     this.count++;
-    this.uses.set(name, { count, moment, stepCount: this.count, hasKey, needsJoin: former?.needsJoin || !isDirect });
-    return { id: storable(name, `#${count}`), hasKey };
+    if (id === undefined) return this.nextFree(name, id, isPositional);
+    const { places, taken } = this.reservations ?? {};
+    const both = JSON.stringify([name, id]);
+    const place = places?.get(both) ?? places?.get(JSON.stringify([shortened(name), id]));
+    this.usedIds ??= new Set();
+    if (this.usedIds.has(both) || (place && taken?.has(place))) return undefined;
+    this.usedIds.add(both);
+    if (!place) return this.nextFree(name, id, isPositional);
+    taken?.add(place);
+    return { place, name, id, hasKeyByPlace: false };
+  }
+
+  private nextFree(name: string, id: string | undefined, isPositional: boolean): StepIdentity {
+    const { reservations } = this;
+    const avoided = id === undefined ? undefined : reservations;
+    const numbers = avoided?.numbers ?? this.numbers;
+    for (let number = (numbers.get(name) ?? 0) + 1; ; number++) {
+      const place = storable(name, `#${number}`);
+      if (reservations?.taken.has(place) || avoided?.reserved.has(place)) continue;
+      numbers.set(name, number);
+      reservations?.taken.add(place);
+      return { place, name, id, hasKeyByPlace: isPositional || number === 1 };
+    }
   }
 }
 
@@ -96,6 +109,13 @@ export function digest(input: Payloads): string {
   return createHash("sha256")
     .update(encode("Payloads", withoutNotes(input)))
     .digest("hex");
+}
+
+/** The base of a seeded run's keys. It is the same if a restore has lost the start, and a client repeats that. */
+export function seededBase(seed: string, type: string, workflowId: string, input: Payloads): string {
+  const hash = createHash("sha256");
+  for (const { data } of input.payloads) hash.update(data.length.toString(16).padStart(16, "0"), "hex").update(data);
+  return uuid5(seed, `${type}\n${workflowId}\n${hash.digest("hex")}`);
 }
 
 /** RFC 9562 §5.5. */

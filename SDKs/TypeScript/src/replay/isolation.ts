@@ -1,6 +1,5 @@
 // Functions use native promises. They execute one at a time in a macrotask of their own, so whatever happens then is their doing.
 
-import { watchJoins } from "./joins";
 import { absorbRejections, blocked, releaseRejections, watchTicks } from "./runtime";
 import { Variables } from "./variables";
 
@@ -25,7 +24,7 @@ export function isIsolated(): boolean {
 async function open(): Promise<void> {
   isOpen = true;
   absorbRejections();
-  const watches = [watchTicks(), watchJoins()];
+  const unwatch = watchTicks();
   for (const job of waiting.splice(0)) {
     try {
       job.outcome = await job.variables.enter(job.work);
@@ -36,7 +35,7 @@ async function open(): Promise<void> {
       await blocked();
     }
   }
-  for (const unwatch of watches) unwatch();
+  unwatch();
 }
 
 function close(): void {

@@ -5,7 +5,6 @@ import type { Schema } from "../options";
 import type { Init } from "../wire/protobuf";
 import type { Command, Payloads } from "../wire/schema";
 import type { Cancellation } from "./cancellations";
-import type { Moment } from "./ids";
 import type { ResultKind } from "./room";
 
 /** A scope, as its operations and the scopes within it see it. */
@@ -23,7 +22,7 @@ export interface Branch {
   request?: Cancellation;
   isClosed(): boolean;
   isCancelledAbove(): boolean;
-  /** Whether it is within the loser of a strict race, whose code has got `Cancelled`. */
+  /** Whether it is within the loser of a race, whose code has got `Cancelled`. */
   knowsItsLoss(): boolean;
   /** Says that its code gets `Cancelled`. */
   noteCancelled(): void;
@@ -36,16 +35,16 @@ export interface Owner {
   readonly open: Map<string, Operation>;
   readonly unsent: Set<Operation>;
   readonly unwanted: Set<Operation>;
-  readonly moment: Moment;
+  readonly sagas: ReadonlyMap<Branch, unknown>;
+  readonly moment: number;
   scope(): Branch | undefined;
   begin(operation: Operation): void;
-  wake(cause: Moment): void;
+  wake(): void;
   read(operation: Operation, result: Payloads, schema?: Schema<unknown>): unknown;
 }
 
 export class Operation {
   readonly scope = this.run.scope();
-  readonly moment = this.run.moment;
   readonly promise: Promise<never>;
   /** Of the event that records its command. */
   eventId = 0;
@@ -54,6 +53,8 @@ export class Operation {
   /** Whether it ends by itself, and counts toward the run's open work. */
   isWork = true;
   isStep = false;
+  /** A step with the option `undo`. */
+  isBound = false;
   /** A call of an object. */
   isCall = false;
   /** A map has begun it, cancels it, and checks its own replay. After a repair, it begins items that the failure has held back. */
@@ -85,6 +86,11 @@ export class Operation {
     return this.isStep ? `step ${this.id}` : this.id;
   }
 
+  /** What a mismatch calls it. */
+  label(): string {
+    return this.id;
+  }
+
   /** The command that cancels it, if that is possible now. */
   withdrawal(): Init<Command> | undefined {
     return undefined;
@@ -103,10 +109,10 @@ export class Operation {
     if (this.run.unwanted.size) this.run.unwanted.delete(this);
     if (!this.run.open.delete(this.id)) return;
     if (this.run.unsent.size) this.run.unsent.delete(this);
-    this.run.wake(this.moment);
+    this.run.wake();
     if (this.isUnwanted) {
       this.scope?.noteCancelled();
-      this.cancellation?.told.add(this.run.moment.last);
+      this.cancellation?.told.add(this.run.moment);
     }
     if (this.isUnwanted || error) {
       this.promise.catch(ignore);

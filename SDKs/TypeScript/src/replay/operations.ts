@@ -2,28 +2,30 @@
 
 import { randomBytes } from "node:crypto";
 import { UsageError } from "../errors";
-import type { StepOptions } from "../options";
+import type { Duration, StepOptions } from "../options";
 import type { StepBody } from "../types";
 import { duration, lengthOf, milliseconds } from "../wire/durations";
-import { TICKET_ENCODING } from "../wire/names";
+import { DEFAULT_ATTEMPTS, STEP_ID_KEY, TICKET_ENCODING, UNDOES_KEY } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import {
   type Command,
   CommandType,
   type Header,
+  type Payload,
   type Payloads,
   type ScheduleActivityTaskCommandAttributes,
 } from "../wire/schema";
 import { checkNames } from "../wire/settings";
-import { bytesOf, labelled } from "../wire/values";
+import { bytesOf, labelled, put } from "../wire/values";
 import type { Cancellation } from "./cancellations";
-import { type StepID, storable } from "./ids";
-import { Operation } from "./operation";
+import { recordedId, type StepIdentity, storable } from "./ids";
+import { type Branch, Operation } from "./operation";
 import { type Policy, policyOf } from "./policies";
 import type { RunState } from "./state";
 import { Variables } from "./variables";
 
-const STEP_OPTIONS = ["attempts", "timeout", "backoff", "backoffMax", "lease", "queue", "onMaxAttempts", "schema"];
+const ACTIVITY_OPTIONS = ["attempts", "timeout", "backoff", "backoffMax", "lease", "queue", "onMaxAttempts", "schema"];
+const STEP_OPTIONS = ["id", ...ACTIVITY_OPTIONS];
 const TICKET = labelled(TICKET_ENCODING);
 const TICKET_PREFIX = randomBytes(6).toString("base64");
 let ticketCount = 0;
@@ -33,8 +35,8 @@ export function checkChoice(onMaxAttempts: unknown): void {
   throw new UsageError(`the option onMaxAttempts is ${JSON.stringify(onMaxAttempts)}, and must be "pause" or "fail"`);
 }
 
-export function checkOptions(options: StepOptions): void {
-  checkNames(options, STEP_OPTIONS);
+export function checkOptions(options: StepOptions, names = ACTIVITY_OPTIONS): void {
+  checkNames(options, names);
   checkChoice(options.onMaxAttempts);
   for (const name of ["attempts", "timeout", "backoff", "backoffMax", "lease"] as const) {
     if (milliseconds(options[name] ?? 1) < 1)
@@ -47,7 +49,18 @@ export function checkStep(run: RunState, name: string, body: unknown, options?: 
   if (!name || typeof name !== "string" || typeof body !== "function") {
     run.refuse('a step needs a name and a function, as in ctx.step("charge", () => charge(order))');
   }
-  if (options) checkOptions(options);
+  if (!options) return;
+  checkOptions(options, STEP_OPTIONS);
+  const { id } = options;
+  if (id === undefined || (typeof id === "string" ? id : typeof id === "bigint" || Number.isSafeInteger(id))) return;
+  const shown = id === "" ? "empty" : typeof id === "number" || id === null ? id : `of the type ${typeof id}`;
+  run.refuse(`the id of the step '${name}' is ${shown}: give a non-empty string, a safe integer or a bigint`);
+}
+
+/** A saga also waits for the clean-ups that were begun within it. */
+export function isWithinSaga(scope: Branch | undefined): boolean {
+  if (!scope) return false;
+  return scope.run.sagas.has(scope) || isWithinSaga(scope.isShielded ? scope.origin : scope.parent);
 }
 
 /** An activity of a Temporal worker, or a step. */
@@ -56,8 +69,6 @@ export class Activity extends Operation {
   readonly attributes: Init<ScheduleActivityTaskCommandAttributes> & { shared: Policy };
   readonly resultKind = "activity";
   readonly choosesPause: boolean;
-  /** A step with the option `undo`. Its attempts end only with their bodies or their leases. */
-  isBound = false;
 
   constructor(
     run: RunState,
@@ -68,9 +79,11 @@ export class Activity extends Operation {
     lease = options.lease,
     hasOwnTimeout = false,
   ) {
-    const { attempts, timeout, backoff, backoffMax } = options;
+    const { timeout, backoff, backoffMax } = options;
     const queue = options.queue ?? run.queue;
     const onMaxAttempts = options.onMaxAttempts ?? run.onMaxAttempts;
+    // Where nothing can pause, an outage must not end a step.
+    const attempts = options.attempts ?? (onMaxAttempts === "pause" && run.lacks("pausesSteps") ? Infinity : DEFAULT_ATTEMPTS);
     const attributes = {
       activityId: id,
       activityType: { name: storable(name) },
@@ -97,9 +110,10 @@ export class Activity extends Operation {
 /** Its input is a unique ticket, by which a worker knows that its closure is of the same history as the task. */
 export class Step extends Activity {
   ticket: string;
-  readonly hasKey: boolean;
   isStep = true;
   isCompensation = false;
+  /** A compensation may follow it, so its attempts end only with their bodies or their leases. */
+  isInSaga = this.run.rules.hasSafeEnds && isWithinSaga(this.scope);
   /** The step of `ctx.now`. Its result is the time at which the server has started the attempt. */
   isClock = false;
   /** What the body sees: the stores of the code that has made the step. */
@@ -111,22 +125,35 @@ export class Step extends Activity {
 
   constructor(
     run: RunState,
-    { id, hasKey }: StepID,
+    readonly identity: StepIdentity,
     name: string,
     public body: StepBody,
     options: StepOptions,
-    readonly undone?: StepID,
+    readonly undone?: StepIdentity,
   ) {
     const ticket = TICKET_PREFIX + (ticketCount++).toString(36);
     const payload = TICKET(bytesOf(ticket));
-    if (undone) payload.metadata = { ...payload.metadata, undoes: Buffer.from(undone.id) };
-    super(run, id, name, options, { payloads: [payload] }, options.lease ?? run.host.app.lease, run.rules.format > 1);
+    const { place, id } = identity;
+    if (id !== undefined) payload.metadata = { ...payload.metadata, [STEP_ID_KEY]: Buffer.from(id) };
+    if (undone) payload.metadata = { ...payload.metadata, [UNDOES_KEY]: Buffer.from(undone.place) };
+    super(run, place, name, options, { payloads: [payload] }, options.lease ?? run.host.app.lease, run.rules.hasOwnTimeouts);
     this.ticket = ticket;
-    this.hasKey = hasKey;
+  }
+
+  /** A scheduled step keeps its key, whatever id a deploy adds or removes. Only one without a key takes the id of the code. */
+  noteRecord(input: Payloads): void {
+    const { identity } = this;
+    this.ticket = ticketOf(input);
+    identity.id = recordedId(input) ?? (identity.hasKeyByPlace ? undefined : identity.id);
+  }
+
+  label(): string {
+    return labelOf(this.id, this.identity.id);
   }
 
   bind(): void {
     this.isBound = true;
+    this.isInSaga = true;
     this.attributes.shared = policyOf({ ...this.attributes.shared.choices, hasOwnTimeout: true });
   }
 
@@ -140,7 +167,7 @@ export class Step extends Activity {
   complete(result: Payloads): void {
     if (this.isBound) this.storedResult = result;
     // The compensation will read it. If it is unfit, the run stalls before that uses an attempt up.
-    if (this.isBound && this.isUnwanted && this.run.rules.format > 1) this.run.read(this, result, this.schema);
+    if (this.isBound && this.isUnwanted && this.run.rules.stallsOnMistakes) this.run.read(this, result, this.schema);
     super.complete(result);
   }
 
@@ -149,8 +176,17 @@ export class Step extends Activity {
   }
 }
 
+export function labelOf(place: string, id: string | undefined): string {
+  return id === undefined ? place : `${place} with the id ${JSON.stringify(id)}`;
+}
+
 export function ticketOf(input: Payloads): string {
   return input.payloads[0]?.data.toString("latin1") ?? "";
+}
+
+/** The value of the header that delays a child or a call. */
+export function delayOf(delay: Duration): Payload {
+  return put(Math.min(Math.max(Math.ceil(milliseconds(delay)), 0), Number.MAX_SAFE_INTEGER));
 }
 
 export class Child extends Operation {

@@ -1,5 +1,5 @@
 // An operation belongs to the block on whose context it is called. Limiters and emitters swap the async context, so that only
-// serves code which uses an outer context within a block: a strict run refuses such code, and others give the block the operation.
+// serves code which uses an outer context within a block: a run refuses such code, unless its rules give the block the operation.
 
 import type { Branch } from "./operation";
 import type { RunState } from "./state";
@@ -30,7 +30,7 @@ function callText(method: string, subject: unknown): string {
 /** The scope to which a call belongs. `subject` is its first argument. */
 export function ownerOf(run: RunState, called: Branch | undefined, method: string, subject: unknown): Branch | undefined {
   const inner = innermost(run, called);
-  if (!run.rules.isStrict) return inner;
+  if (!run.rules.checksBlocks) return inner;
   for (let scope = inner; scope && scope !== called; scope = scope.origin) {
     // A block that has ended without a cancellation no longer makes a difference.
     if (!scope.hasEnded || scope.isCancelled) refuseOuterContext(run, callText(method, subject));
@@ -52,6 +52,6 @@ export function ownerOf(run: RunState, called: Branch | undefined, method: strin
 }
 
 export function checkTakesContext(run: RunState, block: unknown, remedy: string): void {
-  if (run.rules.isStrict && typeof block === "function" && !block.length)
-    run.refuse(`in a strict app, each block takes its own context as a parameter without a default: write ${remedy}`);
+  if (run.rules.checksBlocks && typeof block === "function" && !block.length)
+    run.refuse(`each block takes its own context as a parameter without a default: write ${remedy}`);
 }

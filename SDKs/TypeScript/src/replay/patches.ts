@@ -1,4 +1,4 @@
-// The patches of a run. A rollback looks like the removal of a patch, so a strict run wants the code to announce a removal.
+// The patches of a run. A rollback looks like the removal of a patch, so the code has to announce a removal.
 
 import { Mismatch } from "../errors";
 import { pack } from "../wire/values";
@@ -31,13 +31,13 @@ export class Patches {
   }
 
   deprecate(id: string): void {
-    if (this.ask({ id, deprecated: true }) || !this.run.rules.isStrict) return;
+    if (this.ask({ id, deprecated: true }) || !this.run.rules.checksChanges) return;
     this.run.refuse(`the run has passed the patch '${id}' without it: restore the former code until this run has ended`);
   }
 
   /** Ends a replay. */
   check(): void {
-    if (!this.run.rules.isStrict || !this.unasked.size) return;
+    if (!this.run.rules.checksChanges || !this.unasked.size) return;
     const [[id, eventId]] = this.unasked;
     throw new Mismatch(
       `[TMPRL1100] Event ${eventId} records the patch '${id}', but the function does not ask for it. After a rollback, ` +

@@ -2,7 +2,7 @@
 
 import type { StepOptions } from "../options";
 import { duration, milliseconds } from "../wire/durations";
-import { OWN_TIMEOUT_ENTRY } from "../wire/names";
+import { FAIL_ENTRY, OWN_TIMEOUT_ENTRY, PAUSE_ENTRY } from "../wire/names";
 import type { SharedFields } from "../wire/protobuf";
 import type { ScheduleActivityTaskCommandAttributes } from "../wire/schema";
 
@@ -10,6 +10,7 @@ import type { ScheduleActivityTaskCommandAttributes } from "../wire/schema";
 const POLICY_COUNT_MAX = 32;
 
 export interface Choices extends StepOptions {
+  attempts: number;
   /** The server leaves the timeout to the worker, which alone knows when the body begins and ends. */
   hasOwnTimeout: boolean;
 }
@@ -35,7 +36,7 @@ function areEqual(one: Choices, other: Choices): boolean {
 
 function fieldsOf(choices: Choices): Policy["fields"] {
   const backoff = milliseconds(choices.backoff ?? 1_000);
-  const entries = choices.onMaxAttempts ? [`RaftoralOnMaxAttempts:${choices.onMaxAttempts}`] : [];
+  const entries = [choices.onMaxAttempts === "fail" ? FAIL_ENTRY : PAUSE_ENTRY];
   if (choices.hasOwnTimeout) entries.push(OWN_TIMEOUT_ENTRY);
   return {
     taskQueue: { name: choices.queue },
@@ -44,7 +45,7 @@ function fieldsOf(choices: Choices): Policy["fields"] {
     retryPolicy: {
       initialInterval: duration(backoff),
       maximumInterval: duration(Math.max(backoff, milliseconds(choices.backoffMax ?? 100_000))),
-      maximumAttempts: Math.min(choices.attempts ?? 10, 2 ** 31 - 1),
+      maximumAttempts: Math.min(choices.attempts, 2 ** 31 - 1),
       nonRetryableErrorTypes: entries,
     },
   };

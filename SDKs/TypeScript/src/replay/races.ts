@@ -2,7 +2,6 @@
 
 import { Cancelled, ignore, intended } from "../errors";
 import type { Racer } from "../types";
-import type { Moment } from "./ids";
 import type { Branch, Operation } from "./operation";
 import { checkTakesContext } from "./ownership";
 import type { Run } from "./run";
@@ -61,7 +60,7 @@ function winnerOf(run: Run, entries: Entry[], first: Entry): Entry {
 }
 
 /** Passes the cancellations that have reached the race from outside on to the next wait. */
-function oweCancellations(run: Run, scope: Branch, start: Moment): void {
+function oweCancellations(run: Run, scope: Branch, start: number): void {
   const requests = [run.request];
   for (let outer = scope.parent; outer; outer = outer.parent) requests.push(outer.request);
   for (const request of requests) if (request?.follows(start) && request.covers(scope)) run.owe(request);
@@ -88,7 +87,6 @@ export async function race(run: Run, racers: readonly Racer[], contextOf: Contex
   }
   await Promise.all(entries.filter((entry) => entry !== first).map((entry) => entry.scope.stop(true)));
   for (const { scope } of entries) run.racers.delete(scope);
-  run.join(start);
   const winner = winnerOf(run, entries, first);
   // A loser's failure to clean up must not vanish, nor a cancellation that has reached only the losers.
   const failures = winner === first ? errors : errors.filter((error) => error !== first.error);

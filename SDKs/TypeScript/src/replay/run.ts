@@ -3,18 +3,21 @@
 import { Cancelled, Failed, intended, UsageError } from "../errors";
 import type { Context } from "../types";
 import { TRACE_HEADER } from "../wire/codec";
+import { lengthOf } from "../wire/durations";
 import { failureOf } from "../wire/failures";
 import { keyAttribute, storedKey } from "../wire/flow-keys";
-import { FORMAT_HEADER, HELD_HEADER, KEYS_HEADER, SEEN_MARKER, SIGNALS_HEADER, WAIT_MARKER } from "../wire/names";
+import { FORMAT_HEADER } from "../wire/formats";
+import { HELD_HEADER, KEYS_HEADER, SEED_HEADER, SEEN_MARKER, SIGNALS_HEADER, WAIT_MARKER } from "../wire/names";
 import { objectIdOf } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { bytesOf, JSON_PLAIN, pack, put, take } from "../wire/values";
 import type { Startable } from "./host";
-import { digest, uuid5 } from "./ids";
+import { digest, seededBase, uuid5 } from "./ids";
 import { MapState } from "./maps/messages";
 import { brief, marker, summarized } from "./markers";
 import type { Holder } from "./objects/holder";
+import type { Branch } from "./operation";
 import { Wait } from "./operations";
 import { Patches } from "./patches";
 import { IO_REMEDY } from "./scheduler";
@@ -25,6 +28,10 @@ import { Updates } from "./updates";
 const STACK_QUERY = "__stack_trace";
 // The open operations that the answer to that query lists.
 const LISTED_COUNT_MAX = 100;
+
+function isInOpenBlock(scope: Branch | undefined): boolean {
+  return scope !== undefined && (!scope.hasEnded || isInOpenBlock(scope.parent));
+}
 
 export class Run extends RunState {
   readonly signals = new Signals(this);
@@ -38,6 +45,9 @@ export class Run extends RunState {
   heldKeys?: string[];
   /** The ids of its calls of objects, and whether each is that of a compensation. */
   callIds?: Map<string, boolean>;
+  /** By chosen id, the digest of the first call. */
+  callDigests?: Map<string, string>;
+  hasTimeout = false;
   private stateMarker?: Init<api.Command>;
   private maps?: MapState;
   /** The id by which its parent knows it, also after a reset. */
@@ -61,7 +71,8 @@ export class Run extends RunState {
     // A retry, a cron schedule and a copied start repeat the headers of another run.
     const isFresh = started.initiator <= api.ContinueAsNewInitiator.WORKFLOW;
     const isOwn = isFresh && (started.continuedExecutionRunId || started.parentInitiatedEventId);
-    this.originalId = isOwn && keys ? String(take(keys)) : started.originalExecutionRunId;
+    this.originalId = isOwn && keys ? String(take(keys)) : this.baseOf(started);
+    this.hasTimeout = lengthOf(started.workflowExecutionTimeout) + lengthOf(started.workflowRunTimeout) > 0;
     this.firstRunId = started.originalExecutionRunId;
     if (started.parentWorkflowExecution.workflowId) this.parent = started.parentWorkflowExecution;
     this.name = started.workflowType.name;
@@ -89,21 +100,50 @@ export class Run extends RunState {
     main();
   }
 
+  private baseOf(started: api.WorkflowExecutionStartedEventAttributes): string {
+    const header = started.header.fields[SEED_HEADER];
+    const isFirst = !started.continuedExecutionRunId && !started.parentWorkflowExecution.workflowId;
+    const seed = this.rules.hasSeeds && isFirst && header?.data.length && take(header);
+    if (!seed) return started.originalExecutionRunId;
+    return seededBase(String(seed), started.workflowType.name, this.workflowId, started.input);
+  }
+
   private finish(outcome: NonNullable<Run["outcome"]>): void {
     if (!this.isActive) this.disturb(new UsageError(IO_REMEDY, { cause: "error" in outcome ? outcome.error : undefined }));
     this.outcome ??= outcome;
-    if (!this.sagas.size && !this.updates) return;
+    if (!this.sagas.size && !this.updates && !this.awaitsWork()) return;
     // A branch that the function leaves behind within a saga compensates before the run ends.
     this.until(() => !this.isWindingUp()).then(() => {
       for (const abandon of this.sagas.values()) abandon();
     });
   }
 
-  /** Whether a handler or a clean-up can still continue. After the function's end, only operations with commands end. */
+  /** Whether the function has returned, and has left work behind that nothing has cancelled. */
+  private awaitsWork(): boolean {
+    if (!this.rules.hasSafeEnds || !this.outcome || !("value" in this.outcome)) return false;
+    for (const operation of this.open.values()) if (operation.isWork && !operation.isUnwanted) return true;
+    // A branch continues once the losers of its race have ended. Only their clean-ups could wait forever.
+    return this.racers.size > 0 && !this.cleanUps.size;
+  }
+
+  /** Whether work, a handler or a clean-up can still continue. After the function's end, only operations with commands end. */
   private isWindingUp(): boolean {
-    return (
-      this.updates?.areWorking() || (this.cleanUps.size > 0 && [...this.open.values()].some((one) => one.command || one.eventId))
-    );
+    if (this.awaitsWork() || this.updates?.areWorking()) return true;
+    return this.cleanUps.size > 0 && [...this.open.values()].some((one) => one.command || one.eventId);
+  }
+
+  /**
+   * A wait that is left over never ends. It gets no `Cancelled`, because a `catch` could take that for a timeout, and act.
+   * A block keeps its timers: they may be the deadlines of its work.
+   */
+  protected dropWaits(): void {
+    if (!this.rules.hasSafeEnds) return;
+    for (const wait of this.open.values()) {
+      if (!(wait instanceof Wait) || isInOpenBlock(wait.scope)) continue;
+      this.open.delete(wait.id);
+      this.unsent.delete(wait);
+      this.polled.delete(wait);
+    }
   }
 
   protected waitsForNothing(): void {
@@ -139,7 +179,7 @@ export class Run extends RunState {
     }
     if (intrusion) throw intrusion;
     const what = `the answer to ${queryType}`;
-    return this.host.checked(this.rules.pack([answer], what, this.logger), what);
+    return this.host.checked(this.rules.pack([answer], what), what);
   }
 
   private stack(): string {
@@ -154,7 +194,7 @@ export class Run extends RunState {
     if (this.maps && !this.hasEnded()) for (const window of this.maps.windows) window.checkRoom();
     if (!this.seen) return [];
     const isOver = this.hasEnded();
-    const record = this.seen.flush(this.rules.isStrict && !isOver ? this.unsent.size : 0);
+    const record = this.seen.flush(this.rules.checksChanges && !isOver ? this.unsent.size : 0);
     const markers = record ? [marker(SEEN_MARKER, { seen: { payloads: [JSON_PLAIN(bytesOf(JSON.stringify(record)))] } })] : [];
     if (this.stateMarker) markers.push(this.stateMarker);
     // A server sees timers and work by itself.
@@ -213,7 +253,7 @@ export class Run extends RunState {
   }
 
   private nextRun(input: api.Payloads): Init<api.Command> {
-    const header = this.headerFor(`next ${this.stepIds.count} ${digest(input)}`, true);
+    const header = this.headerFor(`next ${this.places.count} ${digest(input)}`, true);
     const carried = this.signals.carried();
     if (carried) header.fields[SIGNALS_HEADER] = carried;
     return {

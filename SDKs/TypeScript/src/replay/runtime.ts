@@ -24,7 +24,11 @@ export function blocked(): Promise<void> {
   return new Promise((resolve) => Promise.resolve().then(() => ownTick(resolve)));
 }
 
-/** Streams and other libraries continue by ticks, and no public call tells whether any is queued. Returns what ends the watch. */
+/**
+ * Streams and other libraries continue by ticks, so the code is not blocked while one is queued. Only `async_hooks` would tell
+ * that, which Bun and Deno lack, and which slows all promises down. So this is the one global that a worker wraps, and only
+ * within the macrotask in which functions execute. Returns what ends the watch.
+ */
 export function watchTicks(): () => void {
   const outer = process.nextTick;
   process.nextTick = (...args) => {
@@ -51,15 +55,22 @@ function absorb(reason: unknown): void {
   }
 }
 
-/** Node.js reports rejections through `process.emit`, after each macrotask. */
-function guardNode(): () => void {
-  const outer = events.emit;
-  events.emit = (name, ...details) => {
-    if (name === REJECTION) absorb(details[0]);
-    return name === REJECTION || name === "rejectionHandled" || outer.call(process, name, ...details);
-  };
+/** Makes `listener` the only one for an event of the process. Returns what gives the application its listeners back. */
+function listenAlone(name: string, listener: Listener): () => void {
+  const others = events.rawListeners(name) as Listener[];
+  for (const other of others) events.off(name, other);
+  events.on(name, listener);
   return () => {
-    events.emit = outer;
+    events.off(name, listener);
+    for (const other of others) events.on(name, other);
+  };
+}
+
+/** Node.js reports rejections after each macrotask, and warns of those that are handled later. */
+function guardNode(): () => void {
+  const ends = [listenAlone(REJECTION, absorb), listenAlone("rejectionHandled", ignore)];
+  return () => {
+    for (const end of ends) end();
   };
 }
 
@@ -167,7 +178,7 @@ export async function checkRuntime(): Promise<void> {
     order.push("microtasks");
   });
   const seen = await new Promise((resolve) => setImmediate(() => resolve(order.join())));
-  if (seen === "microtasks,tick,tick" && Reflect.set(events, "emit", events.emit)) return;
+  if (seen === "microtasks,tick,tick" && Reflect.set(process, "nextTick", process.nextTick)) return;
   throw new UsageError(
     "this runtime cannot replay functions, because it orders promises and ticks differently, or has frozen `process`: " +
       "use Node.js 20 or later, Bun or Deno, without fake timers and without a replacement for Promise",

@@ -1,9 +1,9 @@
 // Compensations that run when a block fails or is cancelled.
 
-import { Failed, ignore, intended, UsageError } from "../errors";
+import { Failed, ignore, intended } from "../errors";
 import type { Schema, StepOptions } from "../options";
 import type { Attempt, StepBody, Undo } from "../types";
-import type { StepID } from "./ids";
+import type { StepIdentity } from "./ids";
 import type { Branch, Operation } from "./operation";
 import { checkStep, Step } from "./operations";
 import { refuseOuterContext } from "./ownership";
@@ -12,13 +12,13 @@ import type { RunState } from "./state";
 import { Variables } from "./variables";
 
 export interface Compensation {
-  id: StepID;
+  identity: StepIdentity;
   name: string;
   body: StepBody;
   options: StepOptions;
   serial: number;
   variables: Variables;
-  undone?: StepID;
+  undone?: StepIdentity;
   /** Only a step within it can be the undone one. */
   saga?: Saga;
   /** The step that has it as its option `undo`. */
@@ -32,10 +32,6 @@ interface UndoingCall {
 }
 
 export type BoundUndo = (attempt: Attempt, result: never) => unknown;
-
-export function unclearUndo(id: string): UsageError {
-  return new UsageError(`it is not known which step ${id} undoes: put one undo directly before each ctx.step`);
-}
 
 /** The innermost saga from this scope on that has not ended. */
 function openSaga(scope: Branch | undefined): Saga | undefined {
@@ -62,12 +58,11 @@ export function boundStep(
   checkStep(run, name, body, given);
   if (typeof undo !== "function") run.refuse("the option undo takes a function, as in { undo: (attempt, result) => … }");
   // The step is cancelled before it is scheduled, and its saga may have ended.
-  if (called?.isClosed() && run.scope()?.isClosed()) return new Step(run, run.stepId(name), name, body, given);
+  if (called?.isClosed() && run.scope()?.isClosed()) return new Step(run, run.identify(name, given.id), name, body, given);
   const saga = sagaFor(run, called, `the step ${name} with the option undo`);
-  const [undone, id] = [run.stepId(name), run.stepId(`undo ${name}`)];
+  const [undone, identity] = [run.identify(name, given.id), run.identify(`undo ${name}`, given.id, true)];
   run.offerKey(undone);
-  const choice = run.onMaxAttempts ?? "pause";
-  const step = new Step(run, undone, name, body, { ...given, onMaxAttempts: given.onMaxAttempts ?? choice });
+  const step = new Step(run, undone, name, body, given);
   step.schema = given.schema;
   step.bind();
   const withResult: StepBody = async (attempt) => {
@@ -79,13 +74,13 @@ export function boundStep(
     return undo(attempt, (await run.rules.validated(stored, schema, `the value of ${step.id}`, { pins, key: step.id })) as never);
   };
   // A single attempt or a fallback of the step does not suit its compensation.
-  const options = { ...given, attempts: undefined, onMaxAttempts: choice };
+  const options = { ...given, attempts: undefined, onMaxAttempts: undefined };
   saga.compensations.push({
-    id,
+    identity,
     name: `undo ${name}`,
     body: withResult,
     options,
-    serial: run.stepIds.count,
+    serial: run.places.count,
     variables: step.variables,
     undone,
     bound: step,
@@ -97,21 +92,28 @@ export class Saga extends Scope {
   readonly compensations: (Compensation | UndoingCall)[] = [];
 
   addCall(call: UndoingCall["call"]): void {
-    this.compensations.push({ call, serial: ++this.run.stepIds.count });
+    this.compensations.push({ call, serial: ++this.run.places.count });
   }
 
   add(name: string, body: StepBody, options: StepOptions): void {
     const { run } = this;
-    const id = run.stepId(`undo ${name}`);
-    const saga = run.rules.isStrict ? this : undefined;
-    const compensation: Compensation = { id, name, body, options, saga, serial: run.stepIds.count, variables: new Variables() };
+    const identity = run.identify(`undo ${name}`, options.id, true);
+    const saga = run.rules.checksBlocks ? this : undefined;
+    const compensation: Compensation = {
+      identity,
+      name,
+      body,
+      options,
+      saga,
+      serial: run.places.count,
+      variables: new Variables(),
+    };
     this.compensations.push(compensation);
     run.undos.push(compensation);
   }
 
   async guard<T>(block: (undo: Undo) => Promise<T>): Promise<T> {
     const { run } = this;
-    const start = run.moment;
     const undo: Undo = (name, body, options = {}) => {
       checkStep(run, name, body, options);
       if (this.isClosed() && !run.isSpared()) return;
@@ -141,11 +143,10 @@ export class Saga extends Scope {
       const cause = intended(error);
       // Code that caught a bug would continue with the effects of half a block.
       if (!cause && this.compensations.length) run.stall(error);
-      // In format 1, a library's aggregate has left a saga without compensations as a bug does, and the run has continued.
+      // Under former rules, a library's aggregate leaves a saga without compensations as a bug does, and the run continues.
       const passes =
-        run.rules.format === 1 && !this.compensations.length && cause !== error && !(error instanceof AggregateError);
+        !run.rules.knowsAggregates && !this.compensations.length && cause !== error && !(error instanceof AggregateError);
       if (cause && !passes) await this.compensate(cause);
-      run.join(start);
       throw error;
     } finally {
       if (this.compensations.length) this.noteEffect();
@@ -160,10 +161,10 @@ export class Saga extends Scope {
     return this.run.until(() => !this.awaitsCall());
   }
 
-  private stepOf({ id, name, body, options, variables, undone, bound }: Compensation): Step | undefined {
+  private stepOf({ identity, name, body, options, variables, undone, bound }: Compensation): Step | undefined {
     // A step that was never scheduled cannot have acted.
     if (bound && !bound.eventId) return undefined;
-    return Object.assign(new Step(this.run, id, name, body, options, undone), { isCompensation: true, variables });
+    return Object.assign(new Step(this.run, identity, name, body, options, undone), { isCompensation: true, variables });
   }
 
   private async compensate(cause: Error): Promise<void> {

@@ -1,8 +1,8 @@
 // When the code of a run may execute: from an event of its history until it is blocked, and never after it has stalled.
 
 import { ignore, UsageError } from "../errors";
+import type { Format } from "../wire/formats";
 import { Cancellation } from "./cancellations";
-import type { Moment } from "./ids";
 import { isIsolated, isolated } from "./isolation";
 import type { Branch, Operation } from "./operation";
 import { absorbRejections, blocked, releaseRejections, takeTicks } from "./runtime";
@@ -16,11 +16,19 @@ export const IO_REMEDY =
   "as well as any limiter, lock or promise that is shared between runs. " +
   "Use native promises, because libraries such as Bluebird use timers";
 
+let executing: Scheduler | undefined;
+
+/** The run whose code executes now. */
+export function executingRun(): Scheduler | undefined {
+  return isIsolated() ? executing : undefined;
+}
+
 export abstract class Scheduler {
-  abstract readonly rules: { readonly format: number };
+  abstract readonly rules: Format;
   readonly open = new Map<string, Operation>();
   readonly polled = new Set<Operation>();
-  moment: Moment = { first: 0, last: 0 };
+  /** Counts how often the code has continued after a wait. */
+  moment = 0;
   /** How the function has ended. */
   outcome?: { value: unknown } | { error: unknown };
   /** Fails the workflow task, also if the code has caught it. */
@@ -42,18 +50,16 @@ export abstract class Scheduler {
   /** The function has not ended, and waits for no operation. */
   protected abstract waitsForNothing(): void;
 
+  /** The function has ended, and all code is blocked. */
+  protected abstract dropWaits(): void;
+
   /** Says that the code is about to continue. */
-  wake(cause = this.moment): void {
+  wake(): void {
     this.holder?.noteAwake();
-    const number = this.moment.last + 1;
-    this.moment = { first: number, last: number, cause };
+    this.moment++;
     this.isAwake = true;
     this.isActive = true;
-  }
-
-  /** Says that the code continues after all that it has begun since `start`. */
-  join(start: Moment): void {
-    this.moment = { first: start.first, last: this.moment.last, cause: start };
+    executing = this;
   }
 
   whenBlocked(act: () => void): void {
@@ -68,7 +74,7 @@ export abstract class Scheduler {
 
   /** One at a time, so that each branch continues in a moment of its own. */
   cancelAll(operations: Iterable<Operation>, scope?: Branch): void {
-    const cancellation = new Cancellation(this.moment.last, scope);
+    const cancellation = new Cancellation(this.moment, scope);
     (scope ?? this).request ??= cancellation;
     for (const operation of operations) this.whenBlocked(() => operation.cancel(cancellation));
   }
@@ -80,7 +86,7 @@ export abstract class Scheduler {
         if (round > ROUND_COUNT_MAX)
           this.refuse("the function is in a loop that waits for nothing: throw Cancelled again, or sleep");
         await blocked();
-        if (takeTicks() && this.rules.format > 1) continue;
+        if (takeTicks() && this.rules.followsTicks) continue;
         this.isAwake = false;
         if (!this.mistake) this.advance();
       }
@@ -88,6 +94,7 @@ export abstract class Scheduler {
       this.stall(error);
     }
     this.isActive = false;
+    executing = undefined;
     this.holder?.noteBlocked();
     if (!this.mistake) return;
     // The code may not be blocked yet. What it still does is no disturbance, and must not replace the cause.
@@ -96,6 +103,7 @@ export abstract class Scheduler {
   }
 
   private advance(): void {
+    if (this.outcome) this.dropWaits();
     const index = this.chores.length ? this.chores.findIndex((chore) => chore.isDue()) : -1;
     if (index >= 0) {
       this.wake();

@@ -23,7 +23,7 @@ export class Scope implements Branch {
   /** A call has completed within it, or a saga with compensations has ended. No cancellation undoes these. */
   hasEffect = false;
   private hasStopped = false;
-  /** Only the losers of strict races have one. */
+  /** Only the loser of a race has one. */
   private loss?: "untold" | "told";
   private readonly wasCancelledAbove = this.isCancelledAbove();
 
@@ -98,7 +98,7 @@ export class Scope implements Branch {
     // A second cancellation would hit the steps that clean up after the first.
     const isFirst = this.wasCancelledAbove || !this.isCancelledAbove();
     if (isFirst) run.cancelAll(this.operations(), this);
-    if (isFirst && hasLost && run.rules.isStrict) this.loss = "untold";
+    if (isFirst && hasLost && run.rules.checksBlocks) this.loss = "untold";
     this.isCancelled = true;
     await run.until(() => isClean() && !this.operations().some((operation) => operation.isWork) && !this.awaitsCall());
     this.hasStopped = true;

@@ -1,4 +1,4 @@
-// Where a run of format 2 has drawn values and taken signals. These have no commands, so a marker lets a replay recognize them.
+// Where a run has drawn values and taken signals. These have no commands, so a marker lets a replay recognize them.
 //
 // A position is the event that has woken the code, and the last operation since then. Lines and options are no part of it.
 
@@ -16,11 +16,10 @@ export interface SeenRecord {
   held?: number;
 }
 
-/** A way in which the code differs from its history. Unless it is certain, right code may look the same. */
+/** A way in which the code differs from its history. */
 export interface Difference {
   eventId: number;
   text: string;
-  isCertain: boolean;
 }
 
 /** The records of a history, and how the code has used them. */
@@ -33,7 +32,6 @@ class Past {
   addedKinds = "";
   /** The recorded signals that the code has yet to take, by their ids. */
   readonly signals = new Map<number, { position: string; name: string; eventId: number }>();
-  readonly signalPositions = new Set<string>();
   readonly found: Difference[] = [];
 }
 
@@ -74,10 +72,7 @@ export class Seen {
       }
       this.drawCount = Math.max(this.drawCount, firstNumber + kinds.length - 1);
     }
-    for (const [position, name, signalId] of signals) {
-      past.signals.set(signalId, { position, name, eventId });
-      past.signalPositions.add(`${position} ${name}`);
-    }
+    for (const [position, name, signalId] of signals) past.signals.set(signalId, { position, name, eventId });
   }
 
   /** The number from which the value follows. A draw without a record gets one that no other has had. */
@@ -110,12 +105,12 @@ export class Seen {
     if (recorded) {
       if (recorded.position === position) return;
       const text = `records that the function took the signal '${name}' at another point`;
-      past.found.push({ eventId: recorded.eventId, text, isCertain: past.signalPositions.has(`${position} ${name}`) });
+      past.found.push({ eventId: recorded.eventId, text });
       return;
     }
     if (isPast) {
       const text = `has brought a signal '${name}' that the function left unread, but now it takes that`;
-      past.found.push({ eventId: Math.max(1, signalId), text, isCertain: false });
+      past.found.push({ eventId: Math.max(1, signalId), text });
     }
     this.fresh ??= {};
     this.fresh.signals ??= [];
@@ -132,17 +127,16 @@ export class Seen {
       if (!usedCount !== past.dropped.has(key)) this.fresh = { ...this.fresh, dropped };
       if (usedCount && usedCount !== numbers.length) {
         const text = `records ${numbers.length} of ${CALLS[kind]} at a point where the function now draws ${usedCount}`;
-        found.push({ eventId, text, isCertain: false });
+        found.push({ eventId, text });
       }
       if (usedCount < numbers.length && !past.dropped.has(key) && past.addedKinds.includes(kind)) {
-        found.push({ eventId, text: `records a ${CALLS[kind]} that the function now draws at another point`, isCertain: true });
+        found.push({ eventId, text: `records a ${CALLS[kind]} that the function now draws at another point` });
       }
     }
     for (const { name, eventId } of past.signals.values()) {
-      found.push({ eventId, text: `records that the function took a signal '${name}', but now it does not`, isCertain: false });
+      found.push({ eventId, text: `records that the function took a signal '${name}', but now it does not` });
     }
     past.draws.clear();
-    past.signalPositions.clear();
     return found;
   }
 

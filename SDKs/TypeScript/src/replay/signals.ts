@@ -9,7 +9,6 @@ import { marker, summarized } from "./markers";
 import type { Operation } from "./operation";
 import type { Seen } from "./seen";
 import type { RunState } from "./state";
-import { Refusal } from "./unfit";
 
 interface Arrival {
   name: string;
@@ -74,7 +73,6 @@ export class Signals {
   private async read(arrival: Arrival, wait: Operation, seen: Seen): Promise<void> {
     const { run } = this;
     const { name, id, payload, isReturned } = arrival;
-    const refusal = new Refusal(run, `signal ${id}`);
     run.isAwake = true;
     this.isReading = true;
     try {
@@ -82,7 +80,6 @@ export class Signals {
       const reading = { pins: run, key: `signal ${id}` };
       const value = wait.schema ? await run.rules.validated(stored, wait.schema, `the signal '${name}'`, reading) : stored;
       if (run.mistake) return;
-      if (refusal.isRecorded()) refusal.repeat(undefined);
       if (!isReturned) seen.take(name, id, run.isReplaying);
       wait.end(value);
     } catch (error) {
@@ -92,10 +89,9 @@ export class Signals {
         this.taken.delete(wait);
         this.setAside(arrival, error);
       } else {
-        if (error instanceof UsageError) throw error;
-        if (isNew && !run.rules.isStrict) refusal.record(error);
+        if (error instanceof UsageError || !run.mayCatch(`signal ${id}`, error, isNew)) throw error;
         if (!isReturned) seen.take(name, id, run.isReplaying);
-        wait.end(undefined, refusal.repeat(error));
+        wait.end(undefined, error);
       }
     }
     this.isReading = false;

@@ -1,19 +1,18 @@
 // The state that the operations of a run share: their ids, their values, and the commands that the history lacks.
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import { ignore } from "../errors";
-import type { Logger, Schema } from "../options";
+import { ignore, Unfit } from "../errors";
+import type { Logger, Schema, StepOptions } from "../options";
 import { hold, isHolding } from "../wire/held";
 import { PIN_MARKER } from "../wire/names";
 import type { Init } from "../wire/protobuf";
-import { FORMAT_1, notesOf, type Pins } from "../wire/rules";
+import { FORMAT_1, type Pins } from "../wire/rules";
 import type * as api from "../wire/schema";
-import { pack, sizeOf } from "../wire/values";
+import { pack, put, sizeOf } from "../wire/values";
 import type { Cancellation } from "./cancellations";
-import type { Host, Startable } from "./host";
-import { type StepID, StepIDs } from "./ids";
+import type { Ability, Host, Startable } from "./host";
+import { cut, Places, type StepIdentity, storable } from "./ids";
 import { isIsolated } from "./isolation";
-import { followJoins } from "./joins";
 import { marker } from "./markers";
 import { Views } from "./objects/views";
 import type { Branch, Operation, Owner } from "./operation";
@@ -21,13 +20,15 @@ import { Room } from "./room";
 import { Scheduler } from "./scheduler";
 import type { Seen } from "./seen";
 import { snapshot } from "./snapshots";
-import { Refusal } from "./unfit";
+
+// The message of a schema's error that a history keeps. The rest is cut.
+const MESSAGE_BYTE_COUNT_MAX = 8_000;
 
 /** It slows all promises of Node.js 20 down, but only once it is used. */
 export const scopes = new AsyncLocalStorage<Branch | undefined>();
 
 export abstract class RunState extends Scheduler implements Owner, Pins {
-  /** Its keys derive from this: the run that resets and repairs have started from, or what its parent or predecessor has chosen. */
+  /** Its keys derive from this: its seed, the choice of its parent or predecessor, or the run that resets have started from. */
   originalId = "";
   /** Of its function. */
   name = "";
@@ -39,7 +40,7 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   memo?: api.Memo;
   /** The history format and the strictness with which the run began. */
   rules = FORMAT_1;
-  /** From format 2 on. */
+  /** Only if its rules record it. */
   seen?: Seen;
   readonly room = new Room();
   readonly unsent = new Set<Operation>();
@@ -52,7 +53,7 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   /** The blocks of `ctx.cleanUp` that have not ended. */
   readonly cleanUps = new Set<Branch>();
   /** The compensations of this moment that no operation has followed yet. */
-  undos: { undone?: StepID; saga?: { contains(scope: Branch | undefined): boolean } }[] = [];
+  undos: { undone?: StepIdentity; saga?: { contains(scope: Branch | undefined): boolean } }[] = [];
   /** Commands that nothing waits for: markers and search attributes. */
   readonly notes: Init<api.Command>[] = [];
   /** The values that schemas have drawn. */
@@ -74,7 +75,9 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   /** The server's advice to continue as new: in the last workflow task that has started, and as the code sees it. */
   isLong = false;
   seemsLong = false;
-  readonly stepIds = new StepIDs();
+  /** Whether the history has the command of an operation. Only the replay of a run that has followed joins can tell. */
+  isRecorded?: (id: string) => boolean;
+  readonly places = new Places();
   private counts?: Map<string, number>;
 
   /** A copy only answers queries and supplies the bodies of steps. */
@@ -128,9 +131,8 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
     return scope?.run === this ? scope : undefined;
   }
 
-  wake(cause = this.moment): void {
-    super.wake(cause);
-    followJoins(this.rules.format > 1 ? this : undefined);
+  wake(): void {
+    super.wake();
     if (this.undos.length) this.undos = [];
   }
 
@@ -140,24 +142,24 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
     if (this.undos.length) this.undos = [];
     if (operation.command) this.unsent.add(operation);
     const owed = this.owed && [...this.owed].find((one) => one.isOwedTo(operation.scope, this.moment));
-    if (owed || operation.scope?.isClosed()) this.whenBlocked(() => operation.cancel(owed));
+    if ((owed && !this.isRecorded?.(operation.id)) || operation.scope?.isClosed()) this.whenBlocked(() => operation.cancel(owed));
   }
 
   /** Says that the code of this moment gets a result in the place of a cancellation. */
   owe(cancellation: Cancellation): void {
-    cancellation.spared.add(this.moment.last);
+    cancellation.spared.add(this.moment);
     this.owed ??= new Set();
     this.owed.add(cancellation);
   }
 
   /** Whether the code continues from such a result. It may then register a compensation, although its branch has lost. */
   isSpared(): boolean {
-    return [...(this.owed ?? [])].some((one) => one.spared.has(this.moment.last));
+    return [...(this.owed ?? [])].some((one) => one.spared.has(this.moment));
   }
 
   /** Says that code in this scope gets `Cancelled`, but not from an operation. */
   noteTold(scope: Branch | undefined): void {
-    for (const one of this.owed ?? []) if (one.covers(scope)) one.told.add(this.moment.last);
+    for (const one of this.owed ?? []) if (one.covers(scope)) one.told.add(this.moment);
   }
 
   ownViews(): Views {
@@ -173,23 +175,43 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
     return `${name}-${count}`;
   }
 
-  /** The steps of an update are counted apart, because updates overlap. */
-  stepId(name: string): StepID {
+  /** The steps of an update are counted apart, because updates overlap. A compensation always has a key. */
+  identify(name: string, given?: StepOptions["id"], isCompensation = false): StepIdentity {
     const updateId = this.scope()?.updateId;
-    return this.stepIds.next(updateId ? `${updateId}/${name}` : name, this.moment);
+    const id = given !== undefined && this.rules.hasStepIds ? storable(String(given)) : undefined;
+    return (
+      this.places.next(updateId ? `${updateId}/${name}` : name, id, isCompensation || !this.rules.needsStepIds) ??
+      this.refuse(
+        `two steps '${name}' have the id ${JSON.stringify(id)}, and would share a key: remove the duplicates from the items. ` +
+          "If the step has to act again, add the position or the round to its id",
+      )
+    );
+  }
+
+  /** Whether the server lacks an ability. A replay without a server needs none. */
+  lacks(ability: Ability): boolean {
+    return this.host.client?.limits[ability] === false;
+  }
+
+  /** Stalls the run if the server lacks an ability, unless the history has passed this point. */
+  require(ability: Ability, message: string): void {
+    if (this.isReplaying || !this.lacks(ability)) return;
+    // An upgrade may have added it.
+    this.host.client?.learnLimits();
+    this.refuse(message);
   }
 
   /** Gives the key of a new step to the compensation directly before it. A limiter may begin another saga's step there. */
-  offerKey(id: StepID): void {
-    if (this.undos.length === 1 && (this.undos[0].saga?.contains(this.scope()) ?? true)) this.undos[0].undone = id;
+  offerKey(identity: StepIdentity): void {
+    if (this.undos.length === 1 && (this.undos[0].saga?.contains(this.scope()) ?? true)) this.undos[0].undone = identity;
   }
 
   /** Packs values of the function. Code that caught the error would take another path under other limits. */
   store(values: readonly unknown[], what: string, rules = this.rules): api.Payloads {
     try {
-      return this.host.checked(rules.pack(values, what, this.logger), what);
+      return this.host.checked(rules.pack(values, what), what);
     } catch (error) {
-      if (this.rules.format > 1) this.stall(error);
+      if (this.rules.stallsOnMistakes) this.stall(error);
       throw error;
     }
   }
@@ -213,22 +235,26 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
     const { id, isStep } = operation;
     this.room.release(operation, sizeOf(result));
     const value = this.rules.unpack(result);
-    if (!schema && (!this.pins || operation.isUnwanted)) return value;
-    const refusal = new Refusal(this, id);
-    if (!schema) return refusal.isRecorded() ? Promise.reject(refusal.repeat(undefined, isStep)) : value;
+    if (!schema) return value;
     const reading = this.rules.validated(value, schema, `the value of ${id}`, { pins: this, key: id, isStep });
-    if (this.rules.format === 1) return reading;
-    const mayCatch = !this.rules.isStrict && !this.isReplaying && (!isStep || notesOf(result.payloads[0]).unfit);
-    const refuse = (error?: unknown): Promise<never> => {
-      try {
-        if (mayCatch) refusal.record(error);
-        return Promise.reject(refusal.repeat(error, isStep));
-      } catch (mistake) {
-        this.stall(mistake);
-        return new Promise(ignore);
-      }
-    };
-    return reading.then(refusal.isRecorded() ? () => refuse() : undefined, refuse);
+    if (!this.rules.stallsOnMistakes) return reading;
+    return reading.then(undefined, (error) => {
+      // The compensation of a bound step needs the result.
+      if (this.mayCatch(id, error, !this.isReplaying && !operation.isBound)) return Promise.reject(error);
+      this.stall(error);
+      return new Promise(ignore);
+    });
+  }
+
+  /**
+   * Whether the code gets the error of a schema. After a change of the schema, it would take work that has succeeded for failed.
+   * So some rules allow that only for a value that has never fitted, which a pin records.
+   */
+  mayCatch(name: string, error: unknown, isFirstRead: boolean): boolean {
+    const key = `unfit ${name}`;
+    if (isFirstRead && !this.rules.stallsOnUnfit && !this.pinned(key))
+      this.pin(key, put(error instanceof Unfit ? cut(error.message, MESSAGE_BYTE_COUNT_MAX) : null));
+    return this.pinned(key) !== undefined;
   }
 
   pinned(key: string): api.Payload | undefined {

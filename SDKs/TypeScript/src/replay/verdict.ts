@@ -6,16 +6,13 @@ import { SEEN_MARKER } from "../wire/names";
 import { EventType, type HistoryEvent } from "../wire/schema";
 import { unpack } from "../wire/values";
 import type { Operation } from "./operation";
-import { Wait } from "./operations";
+import type { Wait } from "./operations";
 import type { Run } from "./run";
-import type { Difference, Seen, SeenRecord } from "./seen";
+import type { Seen, SeenRecord } from "./seen";
 
 // Servers shorten very long timers, so all lengths beyond this count as equal.
 const TIMER_MILLISECONDS_MAX = 50 * 365 * 86_400_000;
-// The doubts that an app remembers, so as to log each only once.
-const LOGGED_COUNT_MAX = 1_000;
 const ENDS = /^WORKFLOW_EXECUTION_(COMPLETED|FAILED|CANCELED|CONTINUED_AS_NEW)$/;
-const logged = new WeakMap<object, Set<string>>();
 
 /** Diagnosis and repairs read the beginning of the message. A bug that has ended the function is thrown instead. */
 export function differs(run: Run, eventId: number, text: string): Mismatch {
@@ -26,7 +23,7 @@ export function differs(run: Run, eventId: number, text: string): Mismatch {
 }
 
 export function mismatch(run: Run, eventId: number, recorded: string): Mismatch {
-  const ids = [...(run.unsent.size ? run.unsent : run.open).values()].slice(0, 5).map((operation) => operation.id);
+  const ids = [...(run.unsent.size ? run.unsent : run.open).values()].slice(0, 5).map((operation) => operation.label());
   const state = run.outcome ? "has ended" : `waits for ${ids.join(", ")}`;
   return differs(run, eventId, `records ${recorded}, but the function ${state}`);
 }
@@ -36,13 +33,11 @@ export function isOwnEnd(event: HistoryEvent): boolean {
   return ENDS.test(EventType[event.eventType]);
 }
 
-/** Follows the replay of a whole history of format 2, and finds what the ids of commands do not show. */
+/** Follows the replay of a whole history, and finds what the ids of commands do not show. */
 export class Verdict {
   /** The timers whose end the code has seen, by the ids of their first events. Their lengths no longer matter. */
   private readonly pastTimers = new Set<number>();
-  /** The timers of the last workflow task that have another length, each with the waits that now have the recorded one. */
-  private readonly changedTimers = new Map<Operation, { eventId: number; text: string; heirs: Operation[] }>();
-  /** What today's code would have sent in the last workflow task of a strict run. */
+  /** What today's code would have sent in the last workflow task. */
   private task?: { eventId: number; unsent: Operation[]; heldCount: number; hasEnded: boolean };
 
   constructor(
@@ -85,53 +80,36 @@ export class Verdict {
   conclude(): void {
     if (!this.run.isClosed) this.endTask();
     this.run.patches.check();
-    for (const difference of this.seen.differences().sort((one, other) => one.eventId - other.eventId)) this.judge(difference);
+    const [first] = this.seen.differences().sort((one, other) => one.eventId - other.eventId);
+    if (first) throw differs(this.run, first.eventId, first.text);
   }
 
   private beginTask(eventId: number): void {
     const { run } = this;
-    if (run.rules.isStrict) this.task = { eventId, unsent: [...run.unsent], heldCount: 0, hasEnded: run.hasEnded() };
+    if (run.rules.checksChanges) this.task = { eventId, unsent: [...run.unsent], heldCount: 0, hasEnded: run.hasEnded() };
   }
 
   /** Code that does more in the past than the history has may have lost a wait. */
   private endTask(): void {
-    for (const { eventId, text, heirs } of this.changedTimers.values()) {
-      // If such a wait has no timer of its own, one branch has taken that of another.
-      this.judge({ eventId, text, isCertain: heirs.some((heir) => !heir.eventId || this.changedTimers.has(heir)) });
-    }
-    this.changedTimers.clear();
     if (!this.task) return;
     const { eventId, unsent, heldCount, hasEnded } = this.task;
     this.task = undefined;
     if (hasEnded) throw differs(this.run, eventId, "records that the run went on, but the function has ended");
     const missing = unsent.filter((operation) => !operation.eventId && !operation.isPart);
     if (missing.length <= heldCount) return;
-    throw differs(this.run, eventId, `records a workflow task without ${missing[0].id}, but the function now begins that there`);
+    throw differs(
+      this.run,
+      eventId,
+      `records a workflow task without ${missing[0].label()}, but the function now begins that there`,
+    );
   }
 
   private checkTimer({ eventId, timerStartedEventAttributes: { timerId, startToFireTimeout } }: HistoryEvent): void {
     const before = Math.min(lengthOf(startToFireTimeout), TIMER_MILLISECONDS_MAX);
     const wait = this.run.recorded.get(eventId) as Wait;
-    if (wait.isPart) return;
+    if (wait.isPart || !this.run.rules.checksChanges) return;
     const now = Math.min(wait.span, TIMER_MILLISECONDS_MAX);
     if (Math.abs(now - before) <= 1 || this.run.isClosed || this.pastTimers.has(eventId)) return;
-    const text = `records ${timerId} with ${before} ms, but the function now waits ${now} ms`;
-    const isHeir = (other: Operation): boolean =>
-      other instanceof Wait && other.purpose === wait.purpose && other.span === before;
-    this.changedTimers.set(wait, { eventId, text, heirs: [...this.run.open.values()].filter(isHeir) });
-  }
-
-  private judge({ eventId, text, isCertain }: Difference): void {
-    const { run } = this;
-    if (isCertain || run.rules.isStrict) throw differs(run, eventId, text);
-    const known = logged.get(run.host.app) ?? new Set();
-    const key = `${run.name} ${text.replace(/\d+/g, "")}`;
-    if (known.has(key) || known.size >= LOGGED_COUNT_MAX) return;
-    logged.set(run.host.app, known.add(key));
-    run.log(
-      "warn",
-      `the code of ${run.name} has changed: event ${eventId} of the run ${JSON.stringify(run.workflowId)} ${text}. ` +
-        "The run continues, because it is not strict. Guard such changes with ctx.patched",
-    );
+    throw differs(this.run, eventId, `records ${timerId} with ${before} ms, but the function now waits ${now} ms`);
   }
 }

@@ -3,7 +3,7 @@
 import { inspect, types } from "node:util";
 import { Failed, UsageError } from "../errors";
 import { decode, encode, has, type Init } from "./protobuf";
-import { FORMAT_1, FORMAT_2, unfitResults } from "./rules";
+import { FORMAT_1, LENIENT, unfitResults } from "./rules";
 import type { Failure, Payloads } from "./schema";
 import { checkSize, sizeOf } from "./values";
 
@@ -33,9 +33,9 @@ export function newFailure(thrown: unknown, rules = FORMAT_1, depth = 0, hasStor
   let details: Payloads | undefined;
   try {
     // To refuse a detail for a lost part would lose all of it.
-    const lenient = rules.isStrict ? FORMAT_2 : rules;
+    const lenient = rules.refusesLosses ? LENIENT : rules;
     details = error instanceof Failed ? lenient.pack(error.details, "a detail of a failure") : undefined;
-    const room = hasStore && rules.format > 1 ? STORED_DETAIL_BYTE_COUNT_MAX : DETAIL_BYTE_COUNT_MAX;
+    const room = hasStore && rules.hasReferences ? STORED_DETAIL_BYTE_COUNT_MAX : DETAIL_BYTE_COUNT_MAX;
     if (details) checkSize(sizeOf(details), "the list of details", room);
   } catch (problem) {
     [message, details] = [`${message} (${problem})`, undefined];

@@ -71,8 +71,7 @@ export class Pinning {
     private readonly gaps: Gap[],
     /** What the schema has made of the same data a second time, unless it is asynchronous. */
     private readonly second: unknown,
-    /** It throws if the problem is certain, or the run is strict. */
-    private readonly report: (problem: string, isCertain: boolean) => void,
+    private readonly refuse: (problem: string) => never,
   ) {}
 
   private isDrawn({ path, input, output }: Gap, key: string): boolean {
@@ -85,8 +84,8 @@ export class Pinning {
     return typeof value !== "function" && this.second !== undefined && !isDeepStrictEqual(value, again);
   }
 
-  /** A strict run also keeps the constants, which the next release may change. */
-  record(isStrict: boolean): Pin {
+  /** With `isComplete` it also keeps the constants, which the next release may change. */
+  record(isComplete: boolean): Pin {
     const ignored = new Set<string>();
     const columns = new Map<string, { path: Path; value: unknown; isDrawn: boolean }[]>();
     for (const gap of this.gaps) {
@@ -101,11 +100,11 @@ export class Pinning {
     const defaults: Pin["defaults"] = {};
     for (const [shared, column] of columns) {
       const isConstant = column.every(({ value }) => isDeepStrictEqual(value, column[0].value));
-      if (this.second !== undefined && !(isStrict && isConstant) && !column.some(({ isDrawn }) => isDrawn)) continue;
+      if (this.second !== undefined && !(isComplete && isConstant) && !column.some(({ isDrawn }) => isDrawn)) continue;
       for (const { path, value, isDrawn } of isConstant ? [column[0]] : column) {
         const stored = written(value);
         defaults[isConstant ? shared : JSON.stringify(path)] = stored;
-        if (!stored && isDrawn) this.report(`${pathText(path.slice(1))} has a drawn default that cannot be stored`, false);
+        if (!stored && isDrawn && isComplete) this.refuse(`${pathText(path.slice(1))} has a drawn default that cannot be stored`);
       }
     }
     return { ignored: [...ignored], absent: [...new Set(this.gaps.flatMap((gap) => gap.added))], defaults };
@@ -123,10 +122,10 @@ export class Pinning {
         const name = pathText(path.slice(1));
         if (stored) {
           const value = parse(...stored);
-          if (typeof value !== typeof gap.output[key]) this.report(`${name} had a default of another type; keep that type`, true);
+          if (typeof value !== typeof gap.output[key]) this.refuse(`${name} had a default of another type; keep that type`);
           box = assigned(box, path, value);
         } else if (stored === undefined && this.isDrawn(gap, key)) {
-          this.report(`${name} is new, and each replay would draw another default; give it a constant one`, true);
+          this.refuse(`${name} is new, and each replay would draw another default; give it a constant one`);
         }
       }
     }
@@ -137,8 +136,7 @@ export class Pinning {
   private checkGains({ ignored, absent }: Pin): void {
     const [dropped, added] = [new Set(this.gaps.flatMap((gap) => gap.dropped)), new Set(this.gaps.flatMap((gap) => gap.added))];
     const [taken, filled] = [ignored.find((key) => !dropped.has(key)), absent.find((key) => !added.has(key))];
-    if (taken && filled)
-      this.report(`it now takes '${taken}', where the run saw the default of '${filled}'; keep that field`, false);
+    if (taken && filled) this.refuse(`it now takes '${taken}', where the run saw the default of '${filled}'; keep that field`);
   }
 
   private checkLost({ path, input, output, added: all }: Gap, key: string, absent: string[]): void {
@@ -146,6 +144,6 @@ export class Pinning {
     // The schema has moved the value to its new name.
     if (added.some((name) => isDeepStrictEqual(output[name], input[key]))) return;
     // A rename looks like one removed and one added field, which may be right.
-    this.report(`${pathText([...path.slice(1), key])} is now dropped; keep that field, or move it to its new name`, false);
+    this.refuse(`${pathText([...path.slice(1), key])} is now dropped; keep that field, or move it to its new name`);
   }
 }

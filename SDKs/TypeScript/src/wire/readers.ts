@@ -7,9 +7,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { CallError, UsageError } from "../errors";
 import { type Channel, errorsInDoubt } from "./channel";
 import { payloadsOf } from "./codec";
-import { FORMAT_HEADER, SDK_PREFIX } from "./names";
+import { hasFormatHeader, REFERENCES_HEADER } from "./formats";
+import { SDK_PREFIX } from "./names";
 import { encode, has } from "./protobuf";
-import { FORMAT_2 } from "./rules";
+import { recordedRules } from "./rules";
 import * as api from "./schema";
 import type { Settings } from "./settings";
 import type { Effort } from "./transfers";
@@ -58,10 +59,10 @@ async function byHistory({ channel, settings }: Caller, execution: api.WorkflowE
     const page = await channel.send("GetWorkflowExecutionHistory", encode("GetWorkflowExecutionHistoryRequest", request));
     for (const event of page.history.events) {
       const { header, input } = event.workflowExecutionStartedEventAttributes;
-      if (header.fields[FORMAT_HEADER] || [...payloadsOf("Payloads", input, [], "references")].length) return "able";
+      if (hasFormatHeader(header.fields) || [...payloadsOf("Payloads", input, [], "references")].length) return "able";
       if (event.eventType !== api.EventType.WORKFLOW_TASK_COMPLETED) continue;
       const { sdkName, langUsedFlags } = event.workflowTaskCompletedEventAttributes.sdkMetadata;
-      return sdkName.startsWith(SDK_PREFIX) && langUsedFlags.includes(FORMAT_2.format) ? "able" : "unable";
+      return sdkName.startsWith(SDK_PREFIX) && recordedRules(langUsedFlags)?.hasReferences !== false ? "able" : "unable";
     }
     nextPageToken = page.nextPageToken;
   } while (nextPageToken.length);
@@ -118,7 +119,7 @@ export function offloadReadable(
         kept.push(...delivery[1]);
       } else if (name === "SignalWithStartWorkflowExecutionRequest") {
         const start = message as api.Messages[typeof name];
-        start.header = { fields: { ...start.header.fields, [FORMAT_HEADER]: put(undefined) } };
+        start.header = { fields: { ...start.header.fields, [REFERENCES_HEADER]: put(undefined) } };
       }
     }
     return kept;

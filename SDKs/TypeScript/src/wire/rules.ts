@@ -3,24 +3,19 @@
 import { types } from "node:util";
 import { Unfit, Unstorable, UsageError } from "../errors";
 import type { Logger, Schema, Validation } from "../options";
-import { hold } from "./held";
+import { Format, NEWEST_FORMAT } from "./formats";
 import { CircularReference, type Form, isPlain, ownBuffer, type Path, parse, pathText, Writer } from "./json";
 import { NOTES_KEY, SEALED_NOTES_KEY } from "./names";
 import { gapsOf, type Pin, Pinning } from "./pins";
 import type { Payload, Payloads } from "./schema";
 import { BINARY, bytesOf, CODEC_REMEDY, encodingOf, JSON_PLAIN, pack, put, take } from "./values";
 
-/** The different losses that one process logs. It is silent about further ones. */
-export const LOGGED_LOSS_COUNT_MAX = 1_000;
-const logged = new Set<string>();
 /** The errors of steps whose results do not fit their schemas. The diagnosis has a remedy for their type. */
 export const unfitResults = new WeakSet<object>();
 
 /** A run's record of what its reads have drawn. `key` names a stored value. */
 export interface Pins {
   readonly isReplaying: boolean;
-  /** The run's own logger is silent in a replay, where a changed schema shows. */
-  readonly host?: { readonly logger: Logger };
   pinned(key: string): Payload | undefined;
   pin(key: string, payload: Payload): void;
 }
@@ -31,18 +26,8 @@ export interface Reading {
   isStep?: boolean;
 }
 
-function logOnce(what: string, loss: string, logger: Logger = console): void {
-  const key = `${what} ${loss}`.replace(/#\d+|\[\d+\]/g, "");
-  if (logged.has(key) || logged.size >= LOGGED_LOSS_COUNT_MAX) return;
-  if (hold(() => logOnce(what, loss, logger))) return;
-  logged.add(key);
-  logger.warn(`${what} does not come back as it was stored: ${loss}. A strict app refuses this`);
-}
-
 export interface Notes {
   forms?: Form[];
-  /** The result of a step did not fit the schema of the very code that has made it. */
-  unfit?: boolean;
   /** `undefined` or bytes answer a paused step. Only then does Python compare them with its type hint. */
   answer?: boolean;
   /** The fields that a method has removed from a state. They get no defaults. */
@@ -83,18 +68,13 @@ export function issueText({ message, path }: { message: string; path?: readonly 
   return keys?.length ? `${pathText(keys.map((key) => (typeof key === "number" ? key : String(key))))}: ${message}` : message;
 }
 
-export class Rules {
-  constructor(
-    readonly format: 1 | 2,
-    readonly isStrict: boolean,
-  ) {}
-
+export class Rules extends Format {
   /** Throws `Unstorable`. */
-  pack(values: readonly unknown[], what: string, logger?: Logger): Payloads {
-    return this.format === 1 ? pack(...values) : { payloads: values.map((value) => this.put(value, what, logger)) };
+  pack(values: readonly unknown[], what: string, _logger?: Logger): Payloads {
+    return this.hasNotes ? { payloads: values.map((value) => this.put(value, what)) } : pack(...values);
   }
 
-  private put(value: unknown, what: string, logger?: Logger): Payload {
+  private put(value: unknown, what: string): Payload {
     if (value === undefined) return put(value);
     let writer: Writer | undefined;
     let text: string;
@@ -111,16 +91,15 @@ export class Rules {
           : "Convert it to a JSON type, a bigint, a Buffer or a Uint8Array";
       throw new Unstorable(`${what} cannot be stored: ${reason}. ${remedy}`);
     }
-    if (writer.loss && this.isStrict) {
+    if (writer.loss && this.refusesLosses) {
       throw new Unstorable(`${what} cannot be stored in a strict app: ${writer.loss}. Copy what you need into a plain object`);
     }
-    if (writer.loss) logOnce(what, writer.loss, logger);
     return noted(JSON_PLAIN(Buffer.from(text)), writer.forms);
   }
 
   /** Throws `Unfit` for a malformed value, and another `UsageError` for a wrong codec. */
   take(payload: Payload): unknown {
-    if (this.format === 1 && !newFormOf(payload)) return take(payload);
+    if (!this.hasNotes && !newFormOf(payload)) return take(payload);
     const encoding = encodingOf(payload);
     if (payload.metadata[SEALED_NOTES_KEY]) throw new UsageError(`cannot decode a value: ${CODEC_REMEDY}`);
     if (encoding !== "binary/plain" && !encoding.startsWith("json/")) return take(payload);
@@ -149,23 +128,22 @@ export class Rules {
       const validation = schema["~standard"].validate(value);
       const result = await validation;
       if (result.issues) {
-        throw unfit(result.issues.map((issue) => (this.format === 1 ? issue.message : issueText(issue))).join("; "));
+        throw unfit(result.issues.map((issue) => (this.hasNotes ? issueText(issue) : issue.message)).join("; "));
       }
       const { pins, key = "" } = reading;
       const box = { value: result.value };
-      const gaps = this.format === 2 && pins ? gapsOf({ value }, box) : [];
+      const gaps = this.hasNotes && pins ? gapsOf({ value }, box) : [];
       const pinned = pins?.pinned(key);
       if (!pins || !(gaps.length || pinned)) return result.value;
       const isRepeated = validation === result && gaps.some((gap) => gap.added.length);
       const second = isRepeated ? (schema["~standard"].validate(value) as Validation<T>) : undefined;
-      const pinning = new Pinning(gaps, second, (problem, isCertain) => {
-        if (isCertain || this.isStrict) throw unfit(problem);
-        logOnce(what, problem, pins.host?.logger);
+      const pinning = new Pinning(gaps, second, (problem) => {
+        throw unfit(problem);
       });
       if (pinned || pins.isReplaying) {
         return pinning.apply(pinned ? (take(pinned) as Pin) : { ignored: [], absent: [], defaults: {} }, box).value as T;
       }
-      pins.pin(key, put(pinning.record(this.isStrict)));
+      pins.pin(key, put(pinning.record(this.checksChanges)));
       return result.value;
     } catch (error) {
       if (reading.isStep && error instanceof Unfit) unfitResults.add(error);
@@ -176,7 +154,17 @@ export class Rules {
 
 export const FORMAT_1 = new Rules(1, false);
 export const FORMAT_2 = new Rules(2, false);
-export const STRICT = new Rules(2, true);
+export const FORMAT_2_STRICT = new Rules(2, true);
+export const LENIENT = new Rules(NEWEST_FORMAT, false);
+export const STRICT = new Rules(NEWEST_FORMAT, true);
+
+/** The rules that a run's first workflow task has recorded. None if a newer SDK has written the flags. */
+export function recordedRules(flags: number[]): Rules | undefined {
+  if (!flags.length) return FORMAT_1;
+  return [STRICT, LENIENT, FORMAT_2_STRICT, FORMAT_2, FORMAT_1].find(
+    (rules) => rules.flags.length === flags.length && rules.flags.every((flag) => flags.includes(flag)),
+  );
+}
 
 /** The values as format 1 writes them, because a reset can change a run's format, but not its keys. */
 export function withoutNotes(packed: Payloads): Payloads {

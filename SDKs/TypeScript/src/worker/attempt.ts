@@ -1,10 +1,11 @@
 // What the body of a step knows about itself. Each member is made on demand.
 
 import { UsageError } from "../errors";
-import { type StepID, uuid5 } from "../replay/ids";
+import { keyOf, type StepIdentity } from "../replay/ids";
 import type { Step } from "../replay/operations";
-import { unclearUndo } from "../replay/saga";
 import type { Attempt } from "../types";
+
+const OTHER_REMEDY = "see to the effect yourself, and run 'raftoral step complete'";
 
 interface Execution {
   readonly task: { readonly attempt: number };
@@ -22,28 +23,32 @@ export class StepAttempt implements Attempt {
     this.#step = step;
   }
 
-  #keyOf({ id, hasKey }: StepID): string {
-    if (hasKey) return uuid5(this.#step.run.originalId, id);
-    const error = new UsageError(
-      `${id} has no safe key, because its number depends on which of several results came first: ` +
-        `name each such step, as in ctx.step(\`${this.name}-\${item.id}\`, …)`,
+  #keyOf(identity: StepIdentity): string {
+    return (
+      keyOf(this.#step.run.originalId, identity) ??
+      this.#lackKey(
+        `${identity.place} has no key, because it repeats a name without an id. Say what each such step acts on, as in ` +
+          "ctx.step(name, body, { id: item.id }), deploy that, and run 'raftoral step retry'",
+      )
     );
-    return this.#lackKey(error);
   }
 
   /** A bug must neither start a compensation nor skip one. So the step pauses, even if it catches the error. */
-  #lackKey(error: Error): never {
-    this.#execution.unknownKey = error;
-    throw error;
+  #lackKey(message: string): never {
+    this.#execution.unknownKey = new UsageError(`${message}. Or ${OTHER_REMEDY}`);
+    throw this.#execution.unknownKey;
   }
 
   get key(): string {
-    return this.#keyOf(this.#step);
+    return this.#keyOf(this.#step.identity);
   }
 
   get undoneKey(): string {
     if (this.#step.undone) return this.#keyOf(this.#step.undone);
-    return this.#lackKey(unclearUndo(this.#step.id));
+    return this.#lackKey(
+      `it is not known which step ${this.#step.id} undoes: put one undo directly before each ctx.step. ` +
+        "For this run, deploy a body that finds the effect without undoneKey, and run 'raftoral step retry'",
+    );
   }
 
   get number(): number {

@@ -71,7 +71,7 @@ export function repeatMilliseconds(lease: number): number {
 
 /** The most that a value of this size adds to the history. */
 function inHistory(run: Run, byteCount: number): number {
-  return run.hasStore && run.rules.format > 1 ? Math.min(byteCount, INLINE_BYTE_COUNT_MAX) : byteCount;
+  return run.hasStore && run.rules.hasReferences ? Math.min(byteCount, INLINE_BYTE_COUNT_MAX) : byteCount;
 }
 
 export class Decisions {
@@ -148,7 +148,7 @@ export class Decisions {
       if (operation instanceof Step) this.reserve(operation);
       if (!hasObjects && (operation instanceof Call || operation instanceof Read)) this.calling = operation;
       if (!canPause && operation instanceof Activity && operation.isBound) this.bound = operation;
-      const isShown = operation instanceof Wait && run.rules.format > 1;
+      const isShown = operation instanceof Wait && run.rules.recordsSeen;
       completion.commands.push(isShown ? summarized(operation.command, operation.describe()) : operation.command);
       run.unsent.delete(operation);
     }

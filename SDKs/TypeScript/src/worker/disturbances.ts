@@ -38,7 +38,7 @@ export class Disturbances {
     setImmediate(() => {
       this.worker.report(workflowId, error);
       // Without the role application, or in format 1, the run's next event brings the task.
-      if (rules.format === 1) return;
+      if (!rules.recordsSeen) return;
       const request = { workflowExecution: { workflowId, runId }, signalName: WAKE_SIGNAL, requestId: randomUUID() };
       this.worker.client.ask("SignalWorkflowExecution", request).catch(ignore);
     });

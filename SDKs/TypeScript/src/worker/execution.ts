@@ -5,12 +5,11 @@ import type { Client } from "../client/client";
 import { Cancelled, ignore, UsageError } from "../errors";
 import type { ServeOptions } from "../options";
 import type { Step } from "../replay/operations";
-import { judged } from "../replay/unfit";
 import type { StepBody } from "../types";
 import { lengthOf } from "../wire/durations";
 import { ending, newFailure } from "../wire/failures";
 import { OWN_TIMEOUT_ENTRY, PAUSE_SOURCE, UNBEGUN_SOURCE } from "../wire/names";
-import { type Payloads, type PollActivityTaskQueueResponse, TimeoutType } from "../wire/schema";
+import { type PollActivityTaskQueueResponse, TimeoutType } from "../wire/schema";
 import type { Place } from "../wire/tables";
 import { toJson } from "../wire/values";
 import { StepAttempt } from "./attempt";
@@ -26,9 +25,6 @@ const REASONS = {
   shutdown: "the worker has shut down",
   late: "the worker could not begin the attempt in time",
 };
-const KEY_REMEDY =
-  "To continue this run, deploy a body that uses a key of its own and run 'raftoral step retry', " +
-  "or see to the effect yourself and run 'raftoral step complete'. Guard a new name with ctx.patched";
 const LOSS_REMEDY =
   "If the run has ended, as by a termination, nothing follows. " +
   "Otherwise the attempt counts as lost, and its step is retried, fails or pauses. " +
@@ -101,7 +97,7 @@ export class Execution {
     }
     this.hasEnded = true;
     if (this.unknownKey) {
-      outcome = pause("UnknownKey", `${this.unknownKey.message}. ${KEY_REMEDY}`);
+      outcome = pause("UnknownKey", this.unknownKey.message);
       this.news = "failure";
     }
     if (outcome.failure && this.began === undefined) {
@@ -201,21 +197,10 @@ export class Execution {
     try {
       // Nobody reads the result of a compensation.
       const result = step.run.rules.pack([step.isCompensation ? undefined : value], `the result of ${step.name}`, logger);
-      if (!step.schema) return { result };
-      return Promise.resolve(this.judge(step, result)).then((result) => ({ result }), unstorable);
+      return { result };
     } catch (error) {
       return unstorable(error);
     }
-  }
-
-  /** The compensation of a bound step needs the result, so that run stalls in any case. */
-  private judge(step: Step, result: Payloads): Payloads | Promise<Payloads> {
-    const [{ schema, isBound }, { rules }] = [step, step.run];
-    if (!schema || isBound || rules.format === 1 || rules.isStrict) return result;
-    return new Promise((resolve) => {
-      this.abandon = () => resolve(result);
-      step.enter(() => judged(rules, result, schema)).then(resolve);
-    });
   }
 
   private callBody(step: Step): Promise<unknown> {
@@ -251,7 +236,7 @@ export class Execution {
   abort(reason: keyof typeof REASONS, awaitsBody = false): void {
     if (reason === "shutdown") this.lease.limitUpload();
     // A cancelled or bound body may still act, so a compensation has to wait for its end or for its lease.
-    const isBound = this.step?.isBound && !this.lease.isVoid;
+    const isBound = this.step?.isInSaga && !this.lease.isVoid;
     const mustWait = awaitsBody || isBound || reason === "cancelled" || (reason === "shutdown" && this.abortion === "cancelled");
     if (!mustWait) this.abandonAt = Math.min(this.abandonAt, performance.now() + ABORT_MILLISECONDS);
     if (this.abortion) return;
@@ -282,7 +267,7 @@ export class Execution {
     if (this.hasOwnTimeout()) {
       if (now - (this.began ?? now) <= timeout) return;
       this.abort("timeout");
-      if (!this.step?.isBound) this.abandon?.();
+      if (!this.step?.isInSaga) this.abandon?.();
     } else if (waited > timeout + 100) {
       this.abort("timeout");
     } else if (this.began === undefined && this.worker.client.limits.pausesSteps) {

@@ -104,7 +104,7 @@ export class LargeValues {
     const { client } = this;
     const name = "RespondWorkflowTaskCompletedRequest";
     // A run of format 1 keeps the cluster's limit, and has no references.
-    const rest = run.rules.format > 1 ? await this.offload(run.workflowId, name, whole, run.parent, movesAll) : whole;
+    const rest = run.rules.hasReferences ? await this.offload(run.workflowId, name, whole, run.parent, movesAll) : whole;
     const data = await client.seal("RespondWorkflowTaskCompleted", rest, true);
     // The server would fail the run for what has stayed and is too large.
     const completion = decode(name, data);

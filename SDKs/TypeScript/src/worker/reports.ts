@@ -59,7 +59,7 @@ class Overdue extends UsageError {}
 
 /** A run of format 1 keeps the cluster's limit, and has no references. */
 function hasStore({ client }: Lease, step?: Step): boolean {
-  return client.settings.store !== undefined && step !== undefined && step.run.rules.format > 1;
+  return client.settings.store !== undefined && step?.run.rules.hasReferences === true;
 }
 
 /** Outlasts any outage of the store, while heartbeats keep the attempt. */

@@ -141,7 +141,7 @@ export class Runs {
     const { workflowId, runId } = task.workflowExecution;
     const search = (run?: Run): Step | undefined => {
       // Code that does not fit may have given the body other values.
-      if (run?.awaitsVerdict || (run?.mistake && run.rules.format > 1)) return undefined;
+      if (run?.awaitsVerdict || (run?.mistake && run.rules.recordsSeen)) return undefined;
       const step = run?.open.get(task.activityId);
       if (!(step instanceof Step) || step.ticket !== ticketOf(task.input)) return undefined;
       if (step === this.finishes.speculations.get(runId)?.forecast.step) return undefined;

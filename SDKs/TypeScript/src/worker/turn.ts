@@ -2,7 +2,6 @@
 
 import { type CallError, ignore, Mismatch, UsageError } from "../errors";
 import { Feed } from "../replay/feed";
-import { flagsOf } from "../replay/formats";
 import { isolated } from "../replay/isolation";
 import { Run } from "../replay/run";
 import { newFailure } from "../wire/failures";
@@ -175,7 +174,7 @@ export class Turn {
     const began = performance.now();
     if (!(await feed.advance())) return false;
     completion.taskToken = task.taskToken;
-    if (!run.hasRecordedRules) completion.sdkMetadata = { sdkName: "raftoral-typescript", langUsedFlags: flagsOf(run.rules) };
+    if (!run.hasRecordedRules) completion.sdkMetadata = { sdkName: "raftoral-typescript", langUsedFlags: run.rules.flags };
     if (task.messages.length || run.updates)
       completion.messages = await run.ownUpdates().deliver(task.messages, completion.commands);
     this.decisions.collect();

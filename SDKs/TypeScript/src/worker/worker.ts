@@ -12,9 +12,8 @@ import type { Host } from "../replay/host";
 import type { Step } from "../replay/operations";
 import type { StepBody } from "../types";
 import { milliseconds } from "../wire/durations";
-import { SDK_PREFIX } from "../wire/names";
+import { WORKER_KEY_SUFFIX } from "../wire/formats";
 import type { Init } from "../wire/protobuf";
-import { STRICT } from "../wire/rules";
 import * as api from "../wire/schema";
 import { CONNECT_OPTIONS } from "../wire/settings";
 import { warnOfFirstBuild } from "./builds";
@@ -29,8 +28,6 @@ const TICK_MILLISECONDS = 100;
 const LIMITS_MILLISECONDS = 30_000;
 // How long a start waits for its schedules: before it polls, so that a refused app usually takes no work, and then while it serves.
 const [DECLARE_MILLISECONDS_BEFORE, DECLARE_MILLISECONDS_AFTER] = [500, 4_500];
-// The server gives the tasks of a run only to workers whose key ends with its history format, or a newer one.
-const FORMAT_SUFFIX = `/${SDK_PREFIX}${STRICT.format}`;
 
 type App = Host["app"] & {
   readonly build?: string;
@@ -50,7 +47,7 @@ function queuesOf(app: App, options: ServeOptions): string[] {
 export class Worker implements Host {
   readonly logger = this.client.settings.logger;
   private readonly instance = randomUUID();
-  readonly key = this.instance + FORMAT_SUFFIX;
+  readonly key = this.instance + WORKER_KEY_SUFFIX;
   readonly stickyQueue = {
     name: `${this.client.identity}-${this.instance}`,
     kind: api.TaskQueueKind.STICKY,

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { Mismatch } from "../../errors";
 import { keyAttribute } from "../../wire/flow-keys";
 import { encode } from "../../wire/protobuf";
-import { FORMAT_2 } from "../../wire/rules";
+import { LENIENT } from "../../wire/rules";
 import { checkNames } from "../../wire/settings";
 import { put, sizeOf, take } from "../../wire/values";
 import type { Limits, Startable } from "../host";
@@ -87,7 +87,7 @@ export function planMap(run: Run, fn: Startable, items: Iterable<unknown>, optio
   const byteCounts: number[] = [];
   const entries = listed.map((item, index) => {
     // A reset can change a run's format, but must not change its keys.
-    const input = run.store([item], `the item of ${fn.name}#${index}`, run.rules.format > 1 ? run.rules : FORMAT_2);
+    const input = run.store([item], `the item of ${fn.name}#${index}`, run.rules.hasNotes ? run.rules : LENIENT);
     const digest = itemDigest(fn.name, input);
     const count = (occurrences.get(digest) ?? 0) + 1;
     occurrences.set(digest, count);
@@ -115,7 +115,7 @@ function recordOf(run: Run, id: string, count: number, digest: string, limit: nu
     run.stall(error);
     throw error;
   }
-  if (run.isReplaying && run.rules.isStrict)
+  if (run.isReplaying && run.rules.checksChanges)
     run.refuse(`the run has passed ${id} without it: restore the former code, or guard the change with ctx.patched`);
   const { historyEvents, historyBytes, payloadBytes } = limitsOf(run);
   const wantedSize = Math.max(BATCH_ITEM_COUNT_MIN, Math.ceil(count / BATCH_COUNT));

@@ -1,21 +1,22 @@
 // The operations by which a run calls and reads objects.
 
 import { RunFailed } from "../../errors";
-import { milliseconds } from "../../wire/durations";
 import { ending, errorOf } from "../../wire/failures";
 import { isRecord } from "../../wire/json";
 import type { Model } from "../../wire/models";
-import { DELAY_HEADER, KEYS_HEADER, SAGA_HEADER } from "../../wire/names";
+import { DELAY_HEADER, KEYS_HEADER, METHOD_HEADER, SAGA_HEADER } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
 import { type Notes, notesOf, STRICT, withNotes } from "../../wire/rules";
-import { type Command, CommandType, type Header, ParentClosePolicy, type Payloads } from "../../wire/schema";
+import { type Command, CommandType, type Failure, type Header, ParentClosePolicy, type Payloads } from "../../wire/schema";
 import { put, sizeOf, take } from "../../wire/values";
 import type { Cancellation } from "../cancellations";
 import type { Callable } from "../host";
 import { digest, storable, uuid5 } from "../ids";
-import { Child, Step } from "../operations";
+import { Child, delayOf, Step } from "../operations";
 import type { Run } from "../run";
 import { differs } from "../verdict";
+
+export const CALL_REMEDY = "the id of a call stands for one method and one input, so give another call another id";
 
 type Purpose = "await" | "start" | "undo";
 
@@ -40,6 +41,8 @@ function digestOfValues(input: Payloads): string {
 export class PlannedCall {
   readonly name = `${this.purpose === "undo" ? "undo" : "child"} ${this.fn.name} ${this.fn.key}`;
   readonly input: Payloads;
+  /** Of the method and the arguments. */
+  private readonly digest: string;
   keys = "";
   isInSaga = false;
 
@@ -50,6 +53,7 @@ export class PlannedCall {
     readonly purpose: Purpose,
   ) {
     this.input = fn.inputOf(run.store(args, `the input of ${fn.name}`, STRICT));
+    this.digest = digestOfValues(this.input);
     if (fn.chosen.id) this.claim(fn.callFields(fn.chosen.id, this.input));
   }
 
@@ -69,28 +73,45 @@ export class PlannedCall {
     const { run, fn, input } = this;
     const { id, delay } = fn.chosen;
     const isAwaited = this.purpose !== "start";
-    const keys = run.nextId(`keys ${this.name} ${id ?? ""} ${digestOfValues(input)}`);
+    const keys = run.nextId(`keys ${this.name} ${id ?? ""} ${this.digest}`);
     const header = run.headerFor(keys, true, isAwaited);
-    if (delay) header.fields[DELAY_HEADER] = put(Math.min(Math.max(Math.ceil(milliseconds(delay)), 0), Number.MAX_SAFE_INTEGER));
+    header.fields[METHOD_HEADER] = input.payloads[0];
+    if (delay) header.fields[DELAY_HEADER] = delayOf(delay);
     this.isInSaga = run.sagas.size > 0;
     if (this.isInSaga) header.fields[SAGA_HEADER] = put(run.firstRunId);
     this.keys = uuid5(run.originalId, keys);
     const fields = fn.callFields(id ?? this.keys, input);
     this.claim(fields);
-    const parentClosePolicy = isAwaited ? ParentClosePolicy.TERMINATE : ParentClosePolicy.ABANDON;
+    const parentClosePolicy = isAwaited ? ParentClosePolicy.REQUEST_CANCEL : ParentClosePolicy.ABANDON;
     return {
       commandType: CommandType.START_CHILD_WORKFLOW_EXECUTION,
       startChildWorkflowExecutionCommandAttributes: { ...fields, control, header, parentClosePolicy },
     };
   }
 
+  /** Why the call must not start, if there is a reason. */
+  private refusal(): Init<Failure> | undefined {
+    const { run, fn } = this;
+    if (this.purpose !== "start" && run.heldKeys?.includes(fn.objectId)) {
+      const message = `the call would wait forever, because this run or one that awaits it holds '${fn.objectId}': use ctx.startChild`;
+      return ending("Deadlock", message);
+    }
+    if (!fn.chosen.id || !run.rules.comparesCalls) return undefined;
+    // The server cannot compare what a codec has encoded.
+    const { workflowId = "" } = fn.callFields(fn.chosen.id, this.input);
+    run.callDigests ??= new Map();
+    if (!run.callDigests.has(workflowId)) run.callDigests.set(workflowId, this.digest);
+    if (run.callDigests.get(workflowId) === this.digest) return undefined;
+    return ending("NotStarted", `the run has already made the call '${workflowId}': ${CALL_REMEDY}`);
+  }
+
   begin(): Call {
     const { run, fn } = this;
     const control = storable(run.nextId(this.name));
-    if (this.purpose === "start" || !run.heldKeys?.includes(fn.objectId)) return new Call(this, control, this.command(control));
+    const refusal = this.refusal();
+    if (!refusal) return new Call(this, control, this.command(control));
     const call = new Call(this, control);
-    const message = `the call would wait forever, because this run or one that awaits it holds '${fn.objectId}': use ctx.startChild`;
-    run.whenBlocked(() => call.end(undefined, errorOf(RunFailed, fn.name, ending("Deadlock", message))));
+    run.whenBlocked(() => call.end(undefined, errorOf(RunFailed, fn.name, refusal)));
     return call;
   }
 }
@@ -120,8 +141,9 @@ export class Call extends Child {
   noteUsedId(): void {
     if (!this.plan.isInSaga) return;
     this.run.refuse(
-      `another run has made the call '${this.workflowId}' in its saga, and may have undone it. This child has started again ` +
-        "with the same keys, as after a reset of its parent: terminate it, and see what its former run has done",
+      `the id of the call '${this.workflowId}' is in use. If that call has another method or input, terminate this run, and ` +
+        "choose other ids. Otherwise another run has made the call in its saga, and may have undone it. This child has started " +
+        "again with the same keys, as after a reset of its parent: terminate it, and see what its former run has done",
     );
   }
 
@@ -154,7 +176,7 @@ export class Read extends Step {
       const { removed, declared } = notesOf(stored);
       return stored && { state: STRICT.take(stored), removed, declared };
     };
-    super(run, run.stepId(`read ${model.name} ${key}`), `read ${model.name}`, body, { attempts: Infinity, backoffMax: "10s" });
+    super(run, run.identify(`read ${model.name} ${key}`), `read ${model.name}`, body, { attempts: Infinity, backoffMax: "10s" });
   }
 
   complete(result: Payloads): void {

@@ -1,0 +1,68 @@
+// The table of history formats: 1 is that of release 0.5, 2 that of release 0.6, and 3 that of all new runs.
+// A run keeps the rules with which it began. No other file asks for the number of a format.
+
+import { FORMAT_HEADER_PREFIX, SDK_PREFIX } from "./names";
+
+export const NEWEST_FORMAT = 3;
+/** Keeps a new run from the workers of older SDKs. */
+export const FORMAT_HEADER = FORMAT_HEADER_PREFIX + NEWEST_FORMAT;
+/** Keeps a run only from workers that cannot read references. It suits starts that must outlast a rollback, as those of schedules. */
+export const REFERENCES_HEADER = `${FORMAT_HEADER_PREFIX}2`;
+/** The server gives the tasks of a run only to workers whose key ends with its history format, or a newer one. */
+export const WORKER_KEY_SUFFIX = `/${SDK_PREFIX}${NEWEST_FORMAT}`;
+const STRICT_FLAG = 1_000;
+
+/** Whether the headers of a start keep its run from workers that cannot read references. */
+export function hasFormatHeader(fields: object): boolean {
+  return Object.keys(fields).some((name) => name.startsWith(FORMAT_HEADER_PREFIX));
+}
+
+export class Format {
+  constructor(
+    private readonly number: 1 | 2 | 3,
+    private readonly isStrict: boolean,
+  ) {}
+
+  /** The first workflow task records these. */
+  readonly flags = this.isStrict ? [this.number, STRICT_FLAG] : [this.number];
+
+  /** Notes restore what JSON loses, pins keep what schemas draw, and the errors of schemas have paths. */
+  readonly hasNotes = this.number >= 2;
+  /** Large values move to a store. */
+  readonly hasReferences = this.number >= 2;
+  /** Markers record draws, signals and waits, a replay ends with a verdict, and a worker can wake the run. */
+  readonly recordsSeen = this.number >= 2;
+  /** The worker reports the timeouts of attempts. */
+  readonly hasOwnTimeouts = this.number >= 2;
+  /** Code that continues by `process.nextTick` runs before the next event. */
+  readonly followsTicks = this.number >= 2;
+  /** The code cannot catch an unstorable value, a changed schema, or a pause that the server has not made. */
+  readonly stallsOnMistakes = this.number >= 2;
+  /** A saga without compensations cancels its open work after a library's `AggregateError`, too. */
+  readonly knowsAggregates = this.number >= 2;
+  /** Its first workers saw `Promise.all`, and spared the code after it a second cancellation. The history shows where. */
+  readonly followedJoins = this.number === 2;
+
+  /** The code cannot catch the error of a schema, even for a value that has never fitted. */
+  readonly stallsOnUnfit = this.number >= 3 || this.isStrict;
+  /** A replay checks patches, timers and the work of each task. Pins keep constants. All reserved attributes are refused. */
+  readonly checksChanges = this.number >= 3 || this.isStrict;
+  /** A block must use its own context, and the loser of a race must not continue. */
+  readonly checksBlocks = this.number >= 3 || this.isStrict;
+
+  /** The option `id` decides a step's key. Otherwise all keys go by position. */
+  readonly hasStepIds = this.number >= 3;
+  /** Keys derive from the seed of the start, if it has one. */
+  readonly hasSeeds = this.number >= 3;
+  /** A return waits for steps, and a compensation for running bodies. No timeout or continue-as-new skips a compensation. */
+  readonly hasSafeEnds = this.number >= 3;
+  /** Two calls of objects with one id must have the same method and input. */
+  readonly comparesCalls = this.number >= 3;
+  /** In development, clocks, random values and I/O in a function stall the run. */
+  readonly checksMistakes = this.number >= 3;
+
+  /** A value that would lose a part is refused. */
+  readonly refusesLosses = this.isStrict;
+  /** Without an id, only the first step of a name has a key. */
+  readonly needsStepIds = this.number >= 3 && this.isStrict;
+}

@@ -36,6 +36,9 @@ const hold = (name) => async (attempt) => {
 };
 const deep = async (depth, work) => (depth ? await deep(depth - 1, work) : work);
 const each = (items, work) => Promise.all([...items].map(work));
+// Release 0.5.0 begins the runs of some functions. It gives a block no context of its own, and a saga's block only `undo`.
+const HAS_BLOCKS = "isStrict" in app;
+const sagaOf = (ctx, block) => ctx.saga((own) => block(HAS_BLOCKS ? own : ctx, own));
 
 app.function("branches", async (ctx, naming) => {
   const results = await each("abc", async (name) => {
@@ -57,13 +60,13 @@ app.function("batches", async (ctx) => {
 app.function("races", async (ctx, count) => {
   const [timer, winners] = [ctx.sleep(300).then(() => "timer"), []];
   for (let number = 0; number < count; number++) {
-    const step = () =>
+    const step = (ctx) =>
       deep(
         number % 4,
         ctx.step("step", () => sleep((number % 3) * 20, "step")),
       );
-    const racers = [step, () => deep(number % 3, ctx.receive("go")).then(() => "signal"), () => timer];
-    winners.push(await (number % 2 ? ctx.race(racers) : Promise.race(racers.map((begin) => begin()))));
+    const racers = [step, (ctx) => deep(number % 3, ctx.receive("go")).then(() => "signal"), (_ctx) => timer];
+    winners.push(await (number % 2 ? ctx.race(racers) : Promise.race(racers.map((begin) => begin(ctx)))));
     await ctx.step(winners[number], note(winners[number]));
   }
   return winners;
@@ -104,8 +107,8 @@ app.function("chain", async (ctx, count) => {
 
 app.function("guarded", async (ctx) => {
   try {
-    return await ctx.saga(async (undo) => {
-      undo("note", note("undo"));
+    return await ctx.saga(async (ctx) => {
+      ctx.undo("note", note("undo"));
       return ctx.receive("end").catch(() => ctx.step("note", note("except")));
     });
   } finally {
@@ -172,17 +175,17 @@ async function stubborn(attempt) {
 }
 
 app.function("booking", (ctx, ending) =>
-  ctx.saga(async (undo) => {
-    undo("pay", refund("refund"));
+  ctx.saga(async (ctx) => {
+    ctx.undo("pay", refund("refund"));
     await ctx.step("pay", pay("charge"));
-    if (ending === "failure") undo("refuse", refuse("cannot recall"));
-    undo("hold", hold("recall"), { backoff: 100 });
+    if (ending === "failure") ctx.undo("refuse", refuse("cannot recall"));
+    ctx.undo("hold", hold("recall"), { backoff: 100 });
     await Promise.all([ctx.step("stubborn", stubborn), decide(ctx, ending)]);
   }),
 );
 
 app.function("deserts", async (ctx) => {
-  const branch = ctx.saga(async (undo) => {
+  const branch = sagaOf(ctx, async (ctx, undo) => {
     undo("note", note("refund"));
     await ctx.step("note", note("charge"));
     await ctx.receive("never");
@@ -191,11 +194,11 @@ app.function("deserts", async (ctx) => {
 });
 
 app.function("undoes", async (ctx, kind) => {
-  const saga = ctx.saga(async (undo) => {
-    ctx.onUpdate("undo", () => undo("note", note("outside")));
+  const saga = ctx.saga(async (ctx) => {
+    ctx.onUpdate("undo", () => ctx.undo("note", note("outside")));
     const charges = each(
       "ab",
-      (name) => undo("pay", refund(`refund ${name}`)) ?? (kind === "unclear" || ctx.step("pay", pay(name))),
+      (name) => ctx.undo("pay", refund(`refund ${name}`)) ?? (kind === "unclear" || ctx.step("pay", pay(name))),
     );
     await Promise.all([charges, ctx.step("pay", pay("ship"))]);
     await ctx.receive("end", { timeout: kind === "wait" ? "1h" : 10 });
@@ -206,25 +209,26 @@ app.function("undoes", async (ctx, kind) => {
 
 app.function("account", async (ctx, balance, waits) => {
   if (waits === null) return balance;
-  ctx.onUpdate("deposit", async () => {
+  async function deposit(ctx) {
     await ctx.step("hold", hold("deposit"));
     balance += 100;
-  });
+  }
+  ctx.onUpdate("deposit", deposit, { context: true });
   await ctx.receive("end");
   if (waits) await ctx.waitForUpdates();
   return ctx.continueAsNew(balance, null);
 });
 
 app.function("interrupted", (ctx) =>
-  ctx.saga(async (undo) => {
-    undo("pay", refund("refund"));
+  ctx.saga(async (ctx) => {
+    ctx.undo("pay", refund("refund"));
     await ctx.receive("never", { timeout: 10 }).finally(() => ctx.step("note", note("audit")));
   }),
 );
 
 app.function("outage", (ctx) => {
   const call = (name) => (attempt) => (existsSync("bank") ? note : refuse)(name)(attempt);
-  return ctx.saga((undo) => undo("refund", call("refund")) ?? ctx.step("ship", call("ship")));
+  return ctx.saga((ctx) => ctx.undo("refund", call("refund")) ?? ctx.step("ship", call("ship")));
 });
 
 const checkout = app.function("checkout", async (ctx, kind) => {
@@ -244,8 +248,8 @@ const checkout = app.function("checkout", async (ctx, kind) => {
   if (kind === "sends") await ctx.send(`${ctx.id}-peer`, "sold");
   if (kind === "detaches") await ctx.startChild(checkout, "sleeps");
   if (kind === "sleeps") await ctx.receive("end");
-  await ctx.saga(async (undo) => {
-    undo("refund", (kind === "holds" ? hold : refund)("refund"));
+  await ctx.saga(async (ctx) => {
+    ctx.undo("refund", (kind === "holds" ? hold : refund)("refund"));
     await ctx.step("charge", pay("charge"));
     if (kind === "waits") await ctx.receive("end");
     if (kind === "forgets" || (["invalid", "holds"].includes(kind) && !OPTIONS.changed)) throw new Failed("invalid");
@@ -293,14 +297,16 @@ app.function("chatters", async (ctx) => {
 
 app.function("counter", async (ctx) => {
   let total = 0;
-  async function add(amount) {
+  async function add(ctx, amount) {
     total += amount;
     await ctx.step("pay", pay(amount));
     if (amount === 13) throw new Failed("unlucky");
     return total;
   }
   console.log("replay");
-  ctx.onUpdate("add", add, { validator: (amount) => amount > 0 });
+  const validator = (amount) => amount > 0;
+  if (HAS_BLOCKS) ctx.onUpdate("add", add, { context: true, validator });
+  else ctx.onUpdate("add", (amount) => add(ctx, amount), { validator });
   await ctx.receive("end");
   return total;
 });
@@ -357,7 +363,7 @@ const generatedItem = app.function("generated_item", (ctx, { parent, part }) =>
 
 const generated = app.function("generated", async (ctx, program) => {
   const options = { attempts: 100, backoff: 50, backoffMax: "1s" };
-  async function run(node) {
+  async function run(ctx, node) {
     const { kind, name, parts } = node;
     if (node.shows) ctx.setProgress({ step: name });
     const stepOptions = node.queued ? { ...options, queue: stepQueue } : options;
@@ -384,18 +390,20 @@ const generated = app.function("generated", async (ctx, program) => {
     const labels = node.labelled && { attributes: { Node: name } };
     if (kind === "child")
       return checked(node, ctx.child(generated.options({ id: `${ctx.id}/${name}`, ...labels }), inputsOf(node)[0]));
-    if (kind === "all") return each(parts, run);
-    if (kind === "race")
-      return run({ kind: "step", name: `${name}:${await ctx.race(parts.map((part) => () => run(part).then(() => part.name)))}` });
+    if (kind === "all") return each(parts, (part) => run(ctx, part));
+    if (kind === "race") {
+      const winner = await ctx.race(parts.map((part) => (own) => run(own ?? ctx, part).then(() => part.name)));
+      return run(ctx, { kind: "step", name: `${name}:${winner}` });
+    }
     if (kind === "saga") {
-      const saga = ctx.saga((undo) => undo(name, effect(node), options) ?? run(parts[0]));
+      const saga = sagaOf(ctx, (ctx, undo) => undo(name, effect(node), options) ?? run(ctx, parts[0]));
       return saga.catch((error) => (error instanceof Failed ? "compensated" : Promise.reject(error)));
     }
     const results = [];
-    for (const part of parts) results.push(await run(part));
+    for (const part of parts) results.push(await run(ctx, part));
     return results;
   }
-  return program.cargo ? loaded(program.cargo, await run(program)) : run(program);
+  return program.cargo ? loaded(program.cargo, await run(ctx, program)) : run(ctx, program);
 });
 
 if (OPTIONS.every) app.function("regular", (ctx) => ctx.step("note", note("regular")), { schedule: OPTIONS.every });

@@ -3,13 +3,15 @@
 const { dirname, join } = require("node:path");
 
 const internal = (path) => require(join(dirname(require.resolve("raftoral")), path));
+const { keyOf } = internal("replay/ids");
 const { decode, encode } = internal("wire/protobuf");
 const { EventType } = internal("wire/schema");
 const { pack, unpack } = internal("wire/values");
 const { Runs } = internal("worker/runs");
 
 const EXECUTION = { workflowId: "run", runId: "5f0c7a52-93a1-4d0e-8a57-0c2f6f1b7e11" };
-const LIMITS = { historyEvents: 51_200, historyBytes: 50 << 20, pausesSteps: true, hasObjects: true };
+const LIMITS = { historyEvents: 51_200, historyBytes: 50 << 20 };
+const ABILITIES = { pausesSteps: true, hasObjects: true, compensatesTimeouts: true, delaysChildren: true };
 const EVENTS_OF_COMMANDS = {
   scheduleActivityTask: "activityTaskScheduled",
   requestCancelActivityTask: "activityTaskCancelRequested",
@@ -20,6 +22,7 @@ const EVENTS_OF_COMMANDS = {
   startChildWorkflowExecution: "startChildWorkflowExecutionInitiated",
   cancelWorkflowExecution: "workflowExecutionCanceled",
   failWorkflowExecution: "workflowExecutionFailed",
+  continueAsNewWorkflowExecution: "workflowExecutionContinuedAsNew",
   completeWorkflowExecution: "workflowExecutionCompleted",
 };
 const message = (name, fields) => decode(name, encode(name, fields));
@@ -42,6 +45,15 @@ class OneRun {
     if (!events.length) this.add("workflowExecutionStarted", { ...names, ...start });
   }
 
+  /** A run that has begun with the rules of an older release. */
+  static stored(langUsedFlags, ...others) {
+    const run = new OneRun([], ...others);
+    run.add("workflowTaskScheduled");
+    run.add("workflowTaskStarted");
+    run.add("workflowTaskCompleted", { sdkMetadata: { langUsedFlags } });
+    return run;
+  }
+
   add(kind, attributes = {}, userMetadata = undefined) {
     const eventType = EventType[kind.replace(/[A-Z]/g, "_$&").toUpperCase()];
     const eventId = this.events.length + 1;
@@ -54,7 +66,8 @@ class OneRun {
   }
 
   openSteps() {
-    const ended = this.all("activityTaskCompleted").map((event) => event.scheduledEventId);
+    const kinds = ["Completed", "Failed", "TimedOut", "Canceled"];
+    const ended = kinds.flatMap((kind) => this.all(`activityTask${kind}`)).map((event) => event.scheduledEventId);
     return this.all("activityTaskScheduled").filter(({ id }) => !ended.includes(id));
   }
 
@@ -71,6 +84,17 @@ class OneRun {
     this.add("activityTaskCompleted", { scheduledEventId: step.id, result: pack(result) });
   }
 
+  /** The open step as the worker has it. */
+  closureOf({ activityId }) {
+    return this.runs.entryOf(this.execution.runId).run.open.get(activityId);
+  }
+
+  /** The key that an attempt of this open step would get, if any. */
+  keyOf(step, which = "identity") {
+    const closure = this.closureOf(step);
+    return keyOf(closure.run.originalId, closure[which]);
+  }
+
   signal(signalName, value) {
     this.add("workflowExecutionSignaled", { signalName, input: pack(value) });
   }
@@ -79,15 +103,23 @@ class OneRun {
     return JSON.stringify({ history: { events: this.events } }, exported);
   }
 
-  /** Starts a worker, which has an empty cache. */
-  deploy(app) {
+  /** Starts a worker, which has an empty cache. `abilities` differ from those of today's server. */
+  deploy(app, abilities = {}) {
     const send = async (_, completion) => {
       setImmediate(this.endTask, { completion });
       return NOTHING;
     };
     const same = (_, request) => request;
     const channel = { send, pace: { milliseconds: () => 0 } };
-    const client = { limits: LIMITS, settings: {}, encode: same, seal: same, channel, ask: async () => {} };
+    const client = {
+      limits: { ...LIMITS, ...ABILITIES, ...abilities },
+      learnLimits() {},
+      settings: {},
+      encode: same,
+      seal: same,
+      channel,
+      ask: async () => {},
+    };
     const steps = { reservedCount: 0, reserve: () => false, withdraw() {} };
     const report = (_, stall) => setImmediate(this.endTask, { stall });
     this.runs = new Runs({ app, client, steps, report, logger, options: {}, stickyQueue: {}, checked: (packed) => packed });

@@ -38,10 +38,10 @@ app.function("catches", async (ctx) => {
 });
 
 app.function("saga", (ctx) =>
-  ctx.saga(async (undo) => {
-    undo("refund", act("refund"));
+  ctx.saga(async (ctx) => {
+    ctx.undo("refund", act("refund"));
     await step(ctx, "charge");
-    undo("recall", act("recall"), { ...QUICK, onMaxAttempts: "pause" });
+    ctx.undo("recall", act("recall"), { ...QUICK, onMaxAttempts: "pause" });
     await step(ctx, "ship", { onMaxAttempts: "pause" });
   }),
 );

@@ -15,6 +15,7 @@ export interface Branch {
   readonly origin: Branch | undefined;
   /** Within a clean-up, which no cancellation from outside reaches. */
   readonly isShielded: boolean;
+  readonly moment: number;
   readonly hasEnded: boolean;
   readonly updateId: string | undefined;
   readonly isCancelled: boolean;
@@ -36,7 +37,6 @@ export interface Owner {
   readonly unsent: Set<Operation>;
   readonly unwanted: Set<Operation>;
   readonly sagas: ReadonlyMap<Branch, unknown>;
-  readonly moment: number;
   scope(): Branch | undefined;
   begin(operation: Operation): void;
   wake(): void;
@@ -112,7 +112,7 @@ export class Operation {
     this.run.wake();
     if (this.isUnwanted) {
       this.scope?.noteCancelled();
-      this.cancellation?.told.add(this.run.moment);
+      this.cancellation?.tell(this.scope);
     }
     if (this.isUnwanted || error) {
       this.promise.catch(ignore);

@@ -63,7 +63,11 @@ function winnerOf(run: Run, entries: Entry[], first: Entry): Entry {
 function oweCancellations(run: Run, scope: Branch, start: number): void {
   const requests = [run.request];
   for (let outer = scope.parent; outer; outer = outer.parent) requests.push(outer.request);
-  for (const request of requests) if (request?.follows(start) && request.covers(scope)) run.owe(request);
+  for (const request of requests) {
+    if (!request?.follows(start) || !request.covers(scope)) continue;
+    request.withhold(scope.parent);
+    run.owe(request);
+  }
 }
 
 export async function race(run: Run, racers: readonly Racer[], contextOf: ContextOf): Promise<unknown> {

@@ -10,6 +10,7 @@ import { type RunState, scopes as storage } from "./state";
 export type ContextOf = (scope: Branch) => Context;
 
 export class Scope implements Branch {
+  readonly moment = this.run.moment;
   origin = this.parent;
   updateId: string | undefined = this.parent?.updateId;
   isShielded: boolean = this.parent?.isShielded ?? false;

@@ -141,8 +141,14 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
     this.seen?.passed(operation.id);
     if (this.undos.length) this.undos = [];
     if (operation.command) this.unsent.add(operation);
-    const owed = this.owed && [...this.owed].find((one) => one.isOwedTo(operation.scope, this.moment));
-    if ((owed && !this.isRecorded?.(operation.id)) || operation.scope?.isClosed()) this.whenBlocked(() => operation.cancel(owed));
+    const owed = this.owed && [...this.owed].find((one) => this.isOwed(one, operation));
+    if (owed || operation.scope?.isClosed()) this.whenBlocked(() => operation.cancel(owed));
+  }
+
+  /** A worker that has followed joins may have decided otherwise. What it has cancelled at once, it has never sent. */
+  private isOwed(cancellation: Cancellation, { id, command, scope }: Operation): boolean {
+    const isPast = this.isReplaying && command && cancellation.spared.has(this.moment) && cancellation.covers(scope);
+    return isPast && this.isRecorded ? !this.isRecorded(id) : cancellation.isOwedTo(scope, this.moment);
   }
 
   /** Says that the code of this moment gets a result in the place of a cancellation. */
@@ -159,7 +165,7 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
 
   /** Says that code in this scope gets `Cancelled`, but not from an operation. */
   noteTold(scope: Branch | undefined): void {
-    for (const one of this.owed ?? []) if (one.covers(scope)) one.told.add(this.moment);
+    for (const one of this.owed ?? []) if (one.covers(scope)) one.tell(scope);
   }
 
   ownViews(): Views {

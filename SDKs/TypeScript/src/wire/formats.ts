@@ -40,7 +40,7 @@ export class Format {
   readonly stallsOnMistakes = this.number >= 2;
   /** A saga without compensations cancels its open work after a library's `AggregateError`, too. */
   readonly knowsAggregates = this.number >= 2;
-  /** Its first workers saw `Promise.all`, and spared the code after it a second cancellation. The history shows where. */
+  /** Its first workers watched `Promise.all` to tell which code had got a cancellation. Only the history shows that now. */
   readonly followedJoins = this.number === 2;
 
   /** The code cannot catch the error of a schema, even for a value that has never fitted. */

@@ -6,8 +6,6 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 log = logging.getLogger("raftoral")
-# The `extra` of a line that a process never logs again.
-LOGGED_ONCE = {"_is_logged_once": True}
 # `contextlib` and others set these on an exception that passes through them.
 _PASSING_FIELDS = {"__traceback__", "__context__", "__cause__", "__suppress_context__", "__notes__"}
 

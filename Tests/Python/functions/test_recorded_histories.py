@@ -5,7 +5,7 @@ import random
 import uuid
 
 import pytest
-from raftoral._replay.formats import FORMAT
+from raftoral._wire.formats import NEWEST_FORMAT
 
 from functions.generated_programs import Generator, signals
 from functions.sites import VARIANTS, Site, failure, needs_raftoral, result
@@ -51,11 +51,11 @@ def test_an_export_replays_and_shows_changed_code(site):
     assert site.ledger(paid)[-1]["key"] == str(uuid.uuid5(uuid.UUID(paid._run_id), "pay#5"))
     text = site.command("export", "--out", "-", "--query", f"TaskQueue = '{site.queue}'")
     assert replay(site, text.replace("\n", "\r\n"), "utf-16") > len(runs) and "TMPRL1100" in replay(site, text, changed=False)
-    if "record" in VARIANTS and not (path := FOLDER / f"{site.language}-{FORMAT}.jsonl.xz").exists():
+    if "record" in VARIANTS and not (path := FOLDER / f"{site.language}-{NEWEST_FORMAT}.jsonl.xz").exists():
         path.write_bytes(lzma.compress(text.encode()))
 
 
-@pytest.mark.parametrize("number", range(1, FORMAT + 1))
+@pytest.mark.parametrize("number", range(1, NEWEST_FORMAT + 1))
 def test_the_recorded_histories_replay(site, number):
     text = lzma.decompress((FOLDER / f"{site.language}-{number}.jsonl.xz").read_bytes()).decode()
     assert replay(site, text) == text.count('"workflowExecutionStartedEventAttributes"')

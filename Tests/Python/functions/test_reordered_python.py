@@ -131,7 +131,7 @@ def test_each_other_order_of_the_past_stalls_before_a_repetition(kind):
             assert loop.advance(first, count) is None
             error = loop.advance(second)
             assert loop.is_closed == (first[:count] == second[:count]), (first, second, count, error)
-            assert loop.is_closed or "a set" in str(error) and "name=" in str(error)
+            assert loop.is_closed or "a set" in str(error) and "id=" in str(error)
 
 
 def test_the_repetition_is_not_sent_and_the_former_order_continues():

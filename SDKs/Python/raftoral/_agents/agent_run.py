@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from .._errors import Failed, StepFailed, Unstorable
 from .._replay.context import Context
 from .._replay.loop import current_task
-from .._replay.options import CallOptions, step_id
+from .._replay.options import CallOptions, take_place
 from .._wire import values
 from .._wire.settings import check_names
 from .._worker.attempt import current
@@ -25,8 +25,8 @@ R = TypeVar("R")
 KNOWN_TOOLS = "raftoral/known"
 # With the id of a call, the key of the pin that says that it needs approval.
 _APPROVAL_PIN = "raftoral/approval "
-# The call of a tool within which the code runs, as the beginning of a name, and whether that name is certain.
-_outer_call = contextvars.ContextVar("outer_call", default=("", True))
+# The call of a tool within which the code runs, as the beginning of a name.
+_outer_call = contextvars.ContextVar("outer_call", default="")
 
 
 class ToolInDoubt(Exception):
@@ -65,11 +65,9 @@ class AgentRun:
         self.ctx, self.run, self.options = ctx, ctx._run, options
         self.run.check_access()
         self.check_options()
-        prefix, is_certain = _outer_call.get()
         # Not the agent's own name, which Pydantic AI may set when the agent first runs outside of a function.
-        name = prefix + options.get("name", "agent")
-        self.id, self.has_certain_name = step_id(self.run, f"raftoral/agent {name}", "name" in options or bool(prefix))
-        self.has_certain_name &= is_certain
+        name = _outer_call.get() + options.get("name", "agent")
+        self.id = take_place(self.run, f"raftoral/agent {name}").text
         number = self.id.rpartition("#")[2]
         self.name = name if number == "1" else f"{name}#{number}"
         self.counts: collections.Counter[str] = collections.Counter()
@@ -95,11 +93,11 @@ class AgentRun:
 
     def check_options(self) -> None:
         check_names(self.options, AgentOptions)
-        if self.run.rules.format == 1:
+        if not self.run.rules.runs_agents:
             self.run.refuse("a run that began with release 0.5 cannot run an agent: run it in a child")
         for options in self.options.get("model_options", {}), *self.options.get("tool_options", {}).values():
             self.ctx.options(**options)
-            if unfit := options.keys() & {"name", "undo"}:
+            if unfit := options.keys() & {"name", "id", "undo"}:
                 self.run.refuse(f"an agent's step has no option {min(unfit)}: list the tool in in_function, and begin the step there")
 
     def check_known(self, tools: Collection[str]) -> None:
@@ -149,7 +147,7 @@ class AgentRun:
     def within_call(self, name: str, arguments: dict[str, Any]) -> Iterator[None]:
         """An agent that a tool runs is named after the tool's call."""
         former = _outer_call.get()
-        _outer_call.set((f"{self.name}/{self.label(f'in {name}', arguments)}/", self.has_certain_name))
+        _outer_call.set(f"{self.name}/{self.label(f'in {name}', arguments)}/")
         try:
             yield
         finally:
@@ -162,7 +160,7 @@ class AgentRun:
         """Records `work(dependencies)`. The body has the name and the arguments of the tool, for the mocks of tests."""
 
         async def body(**_: object) -> Any:
-            current.set(AgentAttempt(self.has_certain_name, self.is_nested, key_step_id))
+            current.set(AgentAttempt(self.is_nested, key_step_id))
             given = Dependencies(dependencies)
             result = await work(given.value)
             if path := given.change():
@@ -175,6 +173,7 @@ class AgentRun:
         self.check_running()
         body.__name__, body.__annotations__ = name, {"return": hint}
         chosen = self.options.get("tool_options", {}).get(name, {}) if options is None else options
+        # An id would change the keys of a stored run that is reset, so the name tells the calls apart.
         calls = self.ctx.options(**chosen).options(name=f"{self.name}/{self.label(prefix + name, arguments)}")
         calls._type_name = f"agent/{prefix}{name}"
         variables = self.variables or contextvars.copy_context()
@@ -259,5 +258,5 @@ class AgentRun:
                     task.cancel()
                 await asyncio.gather(*self.tasks, return_exceptions=True)
 
-        # The races of the framework must not cost the caller's later steps their keys.
+        # Stored runs have begun their steps in the order that this task gives.
         return await asyncio.create_task(drained())

@@ -11,20 +11,15 @@ CUT_STREAM = "the model's stream has ended before its response was complete. If 
 
 
 class AgentAttempt(Attempt):
-    """The framework's tasks say nothing about whether a key is safe. The name of the agent's run does."""
+    """The name of an agent's step says what is called, so its place always gives it a key."""
 
-    def __init__(self, has_certain_name: bool, is_nested: Callable[[], bool], key_step_id: str | None) -> None:
+    def __init__(self, is_nested: Callable[[], bool], key_step_id: str | None) -> None:
         super().__init__(attempt()._execution)
-        self._has_certain_name, self._is_nested, self._key_step_id = has_certain_name, is_nested, key_step_id
+        self._is_nested, self._key_step_id = is_nested, key_step_id
 
     @property
     def key(self) -> str:
         step = self._execution.step
-        if not self._has_certain_name:
-            self._lack_key(
-                f"{step.id} has no safe key, because the number of its agent's run may depend on which of several results "
-                "came first: name each such run, as in durable(ctx, agent, name=f'support-{ticket.id}')"
-            )
         if self._is_nested():
             self._lack_key(
                 f"{step.id} has no safe key for the tools of the agent that runs within it, which would all share one: "

@@ -11,7 +11,7 @@ from .._wire.attributes import Attributes
 from .._wire.flow_keys import Key
 from .._wire.messages import Duration
 from .._wire.object_ids import Callee
-from .._wire.rules import FORMAT_2, STRICT, Rules
+from .._wire.rules import LENIENT, STRICT, Rules
 from .._wire.stored.annotations import signature
 from .client import Client
 from .limits import Limits
@@ -41,7 +41,7 @@ class AppFacts(Protocol):
     @property
     def _lease(self) -> float: ...
     @property
-    def _on_max_attempts(self) -> str | None: ...
+    def _on_max_attempts(self) -> str: ...
     @property
     def _functions(self) -> Mapping[str, "Target"]: ...
     def _connected(self) -> Client: ...
@@ -69,7 +69,7 @@ class Target(Protocol):
 
 
 def rules_of(function: Target) -> Rules:
-    return STRICT if function._app._is_strict else FORMAT_2
+    return STRICT if function._app._is_strict else LENIENT
 
 
 def is_own(function: Target) -> bool:

@@ -67,7 +67,7 @@ class Handle(Generic[R_co]):
 
     async def _stored_result(self) -> pb.Payloads:
         run_id = self._run_id
-        if not run_id and self._rules.is_strict:
+        if not run_id:
             await check_owner(self._client, self._function, info := await self._info(), _OWNER_REMEDY)
             run_id = info.execution.run_id
         last = await last_event(self._client, self.id, run_id)

@@ -12,7 +12,7 @@ from .._wire import schema as pb
 from .._wire.attributes import Attributes, conditions, unpack_attributes
 from .._wire.names import PROGRESS_MEMO
 from .._wire.pool import Method, Request, Response
-from .._wire.rules import FORMAT_2
+from .._wire.rules import LENIENT
 from .client import Client
 from .functions import Target, refuse_method
 
@@ -51,7 +51,7 @@ def info_of(run: pb.WorkflowExecutionInfo) -> RunInfo:
         started=run.start_time.ToDatetime(UTC),
         ended=None if status in ("running", "paused") else run.close_time.ToDatetime(UTC),
         attributes=unpack_attributes(run.search_attributes),
-        progress=None if progress is None else FORMAT_2.take(progress, Any, "the progress"),
+        progress=None if progress is None else LENIENT.take(progress, Any, "the progress"),
     )
 
 

@@ -8,8 +8,8 @@ from typing import Any
 from .._errors import CallError, UsageError
 from .._wire import schema as pb
 from .._wire import values
+from .._wire.formats import REFERENCES_HEADER
 from .._wire.messages import duration
-from .._wire.names import FORMAT_HEADER
 from .client import Client
 from .functions import Target, is_own
 from .handle import client_of
@@ -57,7 +57,7 @@ async def set_schedule(client: Client, function: Target, id: str, when: str | ti
         workflow_id=id, input=given.arguments, workflow_task_timeout=duration(function._app._lease), **function._start_fields(given.key)
     )
     if is_own(function):
-        values.put(None, action.header.fields[FORMAT_HEADER])
+        values.put(None, action.header.fields[REFERENCES_HEADER])
     await function._app._limits.declare(client)
     with Write("the change of", id, REPEAT, "schedule"):
         for count in range(1, REPLACEMENT_COUNT_MAX + 1):

@@ -10,8 +10,8 @@ from .._errors import CallError, UsageError, log
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.channel import PASSING_CODES
+from .._wire.formats import REFERENCES_HEADER
 from .._wire.messages import duration
-from .._wire.names import FORMAT_HEADER
 from .client import Client
 from .functions import Target
 
@@ -65,7 +65,7 @@ async def _declare(client: Client, function: Target, when: str | timedelta) -> N
         workflow_id=schedule_id, workflow_task_timeout=duration(app._lease), memo={"fields": {"schedule": declared}},
         **function._start_fields(key),
     )  # fmt: skip
-    values.put(None, action.header.fields[FORMAT_HEADER])
+    values.put(None, action.header.fields[REFERENCES_HEADER])
     schedule: dict[str, object] = {"spec": spec_of(when), "action": {"start_workflow": action}}
     fields: dict[str, Any] = {"schedule_id": schedule_id, "identity": client.identity, "schedule": schedule}
     try:

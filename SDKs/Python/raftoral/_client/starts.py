@@ -9,8 +9,8 @@ from .._errors import CallError
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import TRACE_HEADER
+from .._wire.formats import FORMAT_HEADER
 from .._wire.messages import duration, random_uuid
-from .._wire.names import FORMAT_HEADER
 from .client import Client
 from .functions import Target, check_owner, is_own, rules_of
 from .handle import Handle

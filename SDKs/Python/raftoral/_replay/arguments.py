@@ -17,6 +17,8 @@ from uuid import UUID
 # The values that a digest covers: in all, and of one collection or model.
 VALUE_COUNT_MAX = 128
 MEMBER_COUNT_MAX = 32
+# A larger dictionary counts only by its place, because sorting its keys would be slow.
+KEY_COUNT_MAX = 1_000
 # The characters or bytes at each end of a longer text.
 END_LENGTH_MAX = 256
 # If a deploy changes the arguments of 10,000 steps, a collision stalls fewer than one such run in a million.
@@ -46,15 +48,40 @@ def _of_set(value: set[object]) -> Iterable[object]:
     return sorted(ascii(_form(one)) for one in value if type(one) in _SCALARS) if len(value) <= MEMBER_COUNT_MAX else ()
 
 
+def _rank(key: Any) -> str:
+    if isinstance(key, str):
+        return key
+    if isinstance(key, tuple):
+        return " ".join(map(_rank, key))
+    return key._name_ if isinstance(key, Enum) else str(_form(key)) if type(key) in _SCALARS else ""
+
+
+def _sorted_items(value: dict[Any, object]) -> list[tuple[Any, object]]:
+    return sorted(dict.items(value), key=lambda item: _rank(item[0])) if dict.__len__(value) <= KEY_COUNT_MAX else []
+
+
+def _set_fields(defaults: dict[str, object], value: object) -> Iterable[object]:
+    """A deploy may add a field with a default. Only pydantic knows which fields were given, and a collection may be filled later."""
+    given = object.__getattribute__(value, "__pydantic_fields_set__") if hasattr(type(value), "__pydantic_fields_set__") else defaults
+    for name, default in defaults.items():
+        for item in _attributes([name], value):
+            if isinstance(item, list | dict | set):
+                is_set = len(item) > 0
+            else:
+                is_set = name in given and not (item is default or type(item) is type(default) and type(item) in _SCALARS and item == default)
+            if is_set:
+                yield name, item
+
+
 @functools.lru_cache(maxsize=1_000)
-def _reader(kind: Any) -> Callable[[Any], Iterable[object]]:
+def _reader(kind: Any, is_lenient: bool) -> Callable[[Any], Iterable[object]]:
     """Gives the members of a value of this type."""
     if issubclass(kind, Enum):
         return lambda value: (value._name_,)
     if issubclass(kind, str):
         return lambda value: (str.__str__(value),)
     if issubclass(kind, dict):
-        return dict.items
+        return _sorted_items if is_lenient else dict.items
     if issubclass(kind, list | tuple):
         return list.__iter__ if issubclass(kind, list) else tuple.__iter__
     if kind is set or kind is frozenset:
@@ -62,7 +89,10 @@ def _reader(kind: Any) -> Callable[[Any], Iterable[object]]:
     declared = dataclasses.fields(kind) if dataclasses.is_dataclass(kind) else getattr(kind, "__attrs_attrs__", ())
     fields = {one.name: one for one in declared} or getattr(kind, "model_fields", {})
     # A field that is hidden from `repr` may be a secret.
-    return functools.partial(_attributes, [name for name, one in fields.items() if one.repr] if fields else ["id"])
+    defaults = {name: getattr(one, "default", None) for name, one in fields.items() if one.repr}
+    if fields and is_lenient:
+        return functools.partial(_set_fields, defaults)
+    return functools.partial(_attributes, list(defaults) if fields else ["id"])
 
 
 def _constant(value: Any) -> object:
@@ -86,10 +116,11 @@ def _carried(body: Any, has_arguments: bool) -> list[object]:
     return found
 
 
-def digest_of(salt: str, body: object, args: tuple[object, ...], kwargs: dict[str, object]) -> bytes:
+def digest_of(salt: str, body: object, args: tuple[object, ...], kwargs: dict[str, object], is_lenient: bool) -> bytes:
+    """With `is_lenient`, neither the order of keys counts, nor a default that nothing has set."""
     values = list(args[:MEMBER_COUNT_MAX])
     if kwargs:
-        values += islice(kwargs.items(), MEMBER_COUNT_MAX)
+        values += islice(_sorted_items(kwargs) if is_lenient else kwargs.items(), MEMBER_COUNT_MAX)
     if type(body) is not FunctionType or not values:
         values += _carried(body, bool(values))[:MEMBER_COUNT_MAX]
     forms: list[object] = [salt]
@@ -99,7 +130,7 @@ def digest_of(salt: str, body: object, args: tuple[object, ...], kwargs: dict[st
             if (kind := type(value)) in _SCALARS:
                 forms.append(_form(value))
             elif room := VALUE_COUNT_MAX - len(values):
-                values.extend(islice(_reader(cast(Any, kind))(value), min(MEMBER_COUNT_MAX, room)))
+                values.extend(islice(_reader(cast(Any, kind), is_lenient)(value), min(MEMBER_COUNT_MAX, room)))
                 forms.append([len(values)])
         except Exception:  # noqa: BLE001
             # A step takes any object, also one that cannot be read.

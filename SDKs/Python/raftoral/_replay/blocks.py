@@ -6,7 +6,7 @@ from typing import ParamSpec, Unpack
 from .calls import Calls
 from .definitions import TypedDefinition
 from .internals import frame_at, generator_of_block
-from .options import CallOptions, checked
+from .options import CallOptions
 from .saga import SagaState
 
 P = ParamSpec("P")
@@ -19,15 +19,14 @@ class Undo(Calls):
 
     def options(self, **options: Unpack[CallOptions]) -> "Undo":
         """The options of a step, or of a compensation that a call registers."""
-        name, undo = options.get("name", self._name), options.get("undo", self._undo)
-        return Undo(self._run, checked(self._options, options), name, undo, self._saga)
+        return self._with(Undo, options)
 
     def __call__(self, body: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> None:
         """Registers a compensation: `undo(refund, order)`. Call it before the work, which may act and then fail."""
         self._run.check_access()
         if self._undo is not None:
             self._run.refuse("a compensation is never undone: remove its option undo")
-        self._saga.register((body, args, kwargs), self._options, self._name)
+        self._saga.register((body, args, kwargs), self._options, self._name, self._id)
 
     def undo_call(self, method: TypedDefinition[P, object], /, *args: P.args, **kwargs: P.kwargs) -> None:
         """Registers the call of an object as a compensation: `saga.undo_call(add.of("ada"), 5)`.
@@ -48,7 +47,7 @@ class Saga:
 
     async def __aenter__(self) -> Undo:
         run = self._state.run
-        self._state.begin(generator_of_block(frame_at(1)) if run.rules.is_strict else None)
+        self._state.begin(generator_of_block(frame_at(1)) if run.rules.checks_blocks else None)
         return Undo(run, saga=self._state)
 
     async def __aexit__(self, _: object, error: BaseException | None, __: object) -> None:

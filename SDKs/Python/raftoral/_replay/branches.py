@@ -18,7 +18,7 @@ def own_branches(run: RunState, saga: object) -> list[Task]:
     created = {task: None for task in run.tasks if saga in task.scopes and not task.done()}
     own = []
     for task in created:
-        if task.is_unwanted or not task.is_shared and (not run.rules.is_strict or _is_own(task, saga)):
+        if task.is_unwanted or not task.is_shared and (not run.rules.checks_blocks or _is_own(task, saga)):
             own.append(task)
         elif task.parent not in created:
             run.refuse(

@@ -1,8 +1,9 @@
 """Steps, activities and children, with their options."""
 
 import contextvars
+import functools
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, ParamSpec, TypeVar, Unpack, overload
+from typing import Any, ParamSpec, TypeVar, Unpack, cast, overload
 
 from .._wire import schema as pb
 from .._wire.messages import command, duration
@@ -10,16 +11,30 @@ from .._wire.rules import digest
 from . import results
 from .definitions import Definition
 from .groups import await_cancellation
+from .internals import running_loop
 from .loop import Future, current_task
 from .objects.calls import prepare_call
 from .operations import Activity, Child, Step, StepOptions, now
-from .options import CallOptions, checked, step_id, step_name
+from .options import CallOptions, checked, id_text, step_name, take_place
 from .run import Run
-from .saga import SagaState
+from .saga import SagaState, is_within_saga
 
 P = ParamSpec("P")
 R = TypeVar("R")
+C = TypeVar("C", bound="Calls")
+M = TypeVar("M", bound=Callable[..., Coroutine[Any, Any, Any]])
 _DEFAULTS = StepOptions()
+
+
+def must_be_awaited(method: M) -> M:
+    @functools.wraps(method)
+    def create(calls: "Calls", /, *args: Any, **kwargs: Any) -> Any:
+        coroutine, run = method(calls, *args, **kwargs), calls._run
+        if run.rules.has_safe_ends and running_loop() is run:
+            run.unawaited.add(coroutine, method.__name__, args[0] if args else None)
+        return coroutine
+
+    return cast(M, create)
 
 
 class Calls:
@@ -27,21 +42,21 @@ class Calls:
 
     # The activity type of its steps, if their names have details. Operators see problems grouped by it.
     _type_name: str | None = None
+    _id: str | None = None
+    _undo: Callable[[Any], object] | None = None
 
-    def __init__(
-        self,
-        run: Run,
-        options: StepOptions = _DEFAULTS,
-        name: str | None = None,
-        undo: Callable[[Any], object] | None = None,
-        saga: SagaState | None = None,
-    ) -> None:
-        self._run, self._options, self._name, self._undo, self._saga = run, options, name, undo, saga
+    def __init__(self, run: Run, options: StepOptions = _DEFAULTS, name: str | None = None, saga: SagaState | None = None) -> None:
+        self._run, self._options, self._name, self._saga = run, options, name, saga
 
     def options(self, **options: Unpack[CallOptions]) -> "Calls":
-        """Options stand apart from arguments: `ctx.options(attempts=5).step(charge, order)`."""
-        name, undo = options.get("name", self._name), options.get("undo", self._undo)
-        return Calls(self._run, checked(self._options, options), name, undo)
+        """Options stand apart from arguments: `ctx.options(id=invoice, attempts=5).step(charge, cents)`."""
+        return self._with(Calls, options)
+
+    def _with(self, kind: type[C], options: CallOptions) -> C:
+        calls = kind(self._run, checked(self._options, options), options.get("name", self._name), self._saga)
+        calls._id = id_text(self._run, options["id"]) if "id" in options else self._id
+        calls._undo = options.get("undo", self._undo)
+        return calls
 
     @overload
     def step(self, body: Callable[P, Awaitable[R]], /, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, R]: ...
@@ -50,7 +65,8 @@ class Calls:
     def step(self, body: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
         """Runs `body` until one outcome is recorded, and returns its stored result. Raises `StepFailed`.
 
-        A body may run several times, so its effects need `attempt().key`. A plain `def` runs in a thread.
+        A body may run several times, so its effects need `attempt().key`. Only the first step of a name has a key, unless the
+        steps have the option `id`. A plain `def` runs in a thread.
         """
         if self._run.is_abandoned:
             return self._never()
@@ -61,7 +77,10 @@ class Calls:
             owners = self._saga.lineage() if self._saga else task.current_scopes()
             if task.undos[0].saga not in owners:
                 task.drop_undos()
-        return self._step(body, args, kwargs, task.take_undo() if task.undos else None, contextvars.copy_context())
+        coroutine = self._step(body, args, kwargs, task.take_undo() if task.undos else None, contextvars.copy_context())
+        if self._run.rules.has_safe_ends:
+            self._run.unawaited.add(coroutine, "step", self._name or body)
+        return coroutine
 
     async def _never(self) -> None:
         """Stops code that has survived its eviction by catching everything. After an error it would try again forever."""
@@ -72,42 +91,46 @@ class Calls:
     ) -> Any:
         run = self._run
         run.check_access()
-        if run.rules.is_strict:
+        if current_task(run).parent:
             await await_cancellation(run)
         name, hint = self._name or step_name(run, body), run.convert(run.rules.result_hint, body, args, kwargs)
         saga = self._saga.admit(name) if self._saga else None
-        operation_id, has_key = step_id(run, name, self._name is not None)
-        step = Step(run, operation_id, self._type_name or name, (body, args, kwargs))
-        step.options, step.has_key = self._options, has_key
+        step = Step(run, take_place(run, name, self._id), self._type_name or name, (body, args, kwargs))
+        step.options = self._options
         step.hint = hint
         step.variables = variables
         step.is_clock = body is now
+        if run.sagas and run.rules.has_safe_ends:
+            step.is_in_saga = saga is not None or is_within_saga(run)
         if self._undo is not None:
             if not saga:
                 run.refuse(
                     "the option undo works only within `async with ctx.saga() as saga`, and on that saga: "
                     "write saga.options(undo=...).step(...)"
                 )
-            saga.bind(step, self._undo, self._name is not None)
+            saga.bind(step, self._undo)
         if compensation:
             compensation.undone = step
         if run.host.observer:
-            run.host.observer(run, operation_id, (args, kwargs))
-        return results.read(run, operation_id, await (saga.perform(step) if saga else step), hint)
+            run.host.observer(run, step.id, (args, kwargs))
+        return results.read(run, step.id, await (saga.perform(step) if saga else step), hint)
 
+    @must_be_awaited
     async def activity(self, name: str, /, *args: object) -> Any:
         """Runs an activity of a Temporal worker. It needs the option `queue`, and returns JSON's types."""
         run = self._run
         run.check_access()
         if self._undo is not None:
             run.refuse(f"only a step has the option undo: register the compensation of {name} by the saga's undo(...)")
+        if self._id is not None:
+            run.refuse(f"only a step has the option id, because an activity has no key: pass the id to {name} as an argument")
         if self._options.queue in (None, run.queue):
             run.refuse(f"Temporal's workers have their own queue: write ctx.options(queue=...).activity('{name}', ...)")
         await await_cancellation(run)
         packed = run.stored(run.rules.pack_all, args, what=f"the input of {name}")
         current_task(run).drop_undos()
         saga = self._saga.admit(name) if self._saga else None
-        activity = Activity(run, step_id(run, self._name or name, True)[0], name)
+        activity = Activity(run, take_place(run, self._name or name).text, name)
         activity.options, activity.input = self._options, packed
         return run.convert(run.rules.unpack, await (saga.perform(activity) if saga else activity), Any, f"the result of {name}")
 
@@ -126,14 +149,16 @@ def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: d
         current_task(run).drop_undos()
         return prepare_call(run, function, args, kwargs, is_awaited)()
     options = function._options
-    if unfit := options.keys() & {"delay", "signal"}:
-        run.refuse(f"a child cannot have the option {min(unfit)}: sleep before it, or send the signal after its start")
+    if unfit := options.keys() & {"signal", "signal_id"}:
+        run.refuse(f"a child cannot have the option {min(unfit)}: send the signal after its start")
+    if "delay" in options and not (run.is_replaying or run.limits.delays_children):
+        run.refuse_by_limits(f"this server cannot delay the child {function.name}: upgrade the cluster, or sleep before the child")
     packed = run.stored(run.rules.pack_arguments, function._parameters, args, kwargs, what=f"the input of {function.name}")
     key = child_key(run, function, args, kwargs)
     current_task(run).drop_undos()
     arguments = digest(function._parameters, args, kwargs, packed, run.may_have_old_keys)
     keys_name = run.next_id(f"keys {function.name} {options.get('id', '')} {arguments}")
-    header = run.header_for(keys_name, not function._is_remote, is_awaited)
+    header = run.header_for(keys_name, not function._is_remote, is_awaited, options.get("delay"))
     child = Child(run, run.next_id(f"child {function.name}"), function.name)
     # The parent's own id would grow with each generation, and repeats after continue-as-new.
     child.workflow_id = options.get("id") or f"{function.name}-{run.key(child.id)}"

@@ -19,7 +19,7 @@ from .._wire.messages import Duration, command, seconds
 from .._wire.rules import digest
 from . import results
 from .blocks import Saga
-from .calls import Calls, begin_child
+from .calls import Calls, begin_child, must_be_awaited
 from .definitions import ClassDefinition, Readable, TypedDefinition
 from .groups import await_cancellation
 from .held_lines import holdable
@@ -31,7 +31,7 @@ from .objects.reads import read_state
 from .operations import CancelRequest, now
 from .progress import show
 from .run import ContinueAsNew, Run
-from .saga import SagaState
+from .saga import SagaState, is_within_saga
 from .signals import NOTHING
 from .state import Operation
 
@@ -128,6 +128,7 @@ class Context(Calls):
             return default
         return value
 
+    @must_be_awaited
     async def send(self, id: str, name: str, value: object = None) -> None:
         """Sends a signal to the run with this id. Raises `StepFailed` if none is running."""
         run = self._run
@@ -139,6 +140,7 @@ class Context(Calls):
         )
         await signal
 
+    @must_be_awaited
     async def cancel(self, id: str) -> None:
         """Asks the run with this id to cancel, and does not wait for its end. Raises `StepFailed` if there is no such run.
 
@@ -164,6 +166,7 @@ class Context(Calls):
         if inspect.iscoroutinefunction(reader):
             self._run.refuse("a query or a validator cannot wait: make it a plain def")
 
+    @must_be_awaited
     async def child(self, function: TypedDefinition[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R:
         """Runs another function with its own history, and returns its result. Raises `RunFailed`.
 
@@ -173,13 +176,14 @@ class Context(Calls):
         run = self._run
         run.check_access()
         # Format 1 has started its child even if the hint could not be read.
-        if run.rules.format > 1 and hasattr(function, "_hint_for"):
+        if run.rules.stalls_on_mistakes and hasattr(function, "_hint_for"):
             run.convert(function._hint_for, run.rules)
         await await_cancellation(run)
         result = await (child := begin_child(run, function, args, kwargs, True))
         hint = function._hint_for(run.rules)
         return cast(R, results.read(run, child.id, result, hint, function.name, function._is_remote))
 
+    @must_be_awaited
     async def start_child(self, function: TypedDefinition[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> str:
         """Starts a run that outlives this one, and returns its id."""
         self._run.check_access()
@@ -193,6 +197,7 @@ class Context(Calls):
             await self._never()
         return cast(R, await read_state(self._run, cast(ClassDefinition, objects), key))
 
+    @must_be_awaited
     async def map(self, function: TypedDefinition[[T], R], items: Iterable[T], /, *, limit: int) -> list[R]:
         """Runs `function` as a child for each item, at most `limit` (1 to 1,000) at a time, and returns the results in order.
 
@@ -224,12 +229,12 @@ class Context(Calls):
         return self._run.patches.ask(self._run, name)
 
     def deprecate_patch(self, name: str) -> None:
-        """Replaces `patched` once only the new branch remains. A strict run that has taken the old one stalls."""
+        """Replaces `patched` once only the new branch remains. A run that has taken the old one stalls."""
         self._run.check_access()
         self._run.patches.deprecate(self._run, name)
 
     def allow_new_arguments(self) -> None:
-        """Lets a strict run continue although repeated steps, children or signals get other arguments than it has recorded."""
+        """Lets a run continue although repeated steps without ids, children or signals get other arguments than it has recorded."""
         self._run.check_access()
         self._run.allows_new_arguments = True
 
@@ -238,7 +243,7 @@ class Context(Calls):
         run = self._run
         run.check_access()
         # Programs of release 0.5 may set the other reserved names, which change nothing about a run.
-        checked = [name for name in attributes if run.rules.is_strict or name.startswith("Raftoral")]
+        checked = [name for name in attributes if run.rules.checks_usage or name.startswith("Raftoral")]
         if not run.is_replaying and (refusal := reserved_refusal(checked)):
             run.refuse(refusal)
         fields = {}
@@ -274,6 +279,8 @@ class Context(Calls):
             run.refuse("only the function itself can continue as new, and not one of its tasks or handlers")
         if run.updates.are_running():
             run.refuse("the next run would lack what a running update still changes: first await ctx.wait_for_updates()")
+        if run.rules.has_safe_ends and is_within_saga(run):
+            run.refuse("the next run could not undo this saga: leave the saga's block, and then call ctx.continue_as_new")
         parameters = run.function._parameters
         packed = run.stored(run.rules.pack_arguments, parameters, args, kwargs, what=f"the input of {run.function.name}")
         arguments = digest(parameters, args, kwargs, packed, run.may_have_old_keys)

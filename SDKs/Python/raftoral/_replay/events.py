@@ -9,12 +9,12 @@ from .._wire import schema as pb
 from .._wire.failures import ending, error_of
 from .._wire.names import MAP_NAME, PAUSE_SOURCE, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL
 from .._wire.object_ids import is_call_id
+from .._wire.rules import recorded_rules
 from . import progress
 from .context import Context
-from .formats import rules_of
 from .ids import well_formed
 from .objects.context import ObjectContext
-from .operations import CancelRequest, Child, Step
+from .operations import Activity, CancelRequest, Child, Step, recorded_id
 from .order import Order
 from .raised import step_error
 from .run import Run
@@ -46,10 +46,11 @@ def mismatch(run: Run, event_id: int, recorded: str) -> Mismatch:
     return changed(event_id, recorded, "has ended" if run.main.done() else doing)
 
 
-def match(run: Run, operation_id: str, event_id: int) -> Any:
+def match(run: Run, operation_id: str, event_id: int, step_id: str | None = None) -> Any:
     operation = run.open.get(operation_id)
     if operation is None or operation.event_id:
-        raise mismatch(run, event_id, operation_id or "a command of another SDK")
+        recorded = f"{operation_id} with the id {step_id!r}" if step_id else operation_id
+        raise mismatch(run, event_id, recorded or "a command of another SDK")
     run.unsent.pop(operation_id, None)
     run.recorded[event_id], operation.event_id = operation, event_id
     return operation
@@ -81,7 +82,7 @@ def _task_started(run: Run, event: pb.WorkflowTaskStartedEventAttributes, _: int
 def _task_completed(run: Run, event: pb.WorkflowTaskCompletedEventAttributes, _: int) -> None:
     complete_task(run)
     if event.HasField("sdk_metadata"):
-        rules_of(event.sdk_metadata.lang_used_flags)
+        recorded_rules(event.sdk_metadata.lang_used_flags)
 
 
 def complete_task(run: Run) -> None:
@@ -109,15 +110,18 @@ def _cancel_requested(run: Run, _: pb.WorkflowExecutionCancelRequestedEventAttri
     if not run.is_cancel_requested:
         run.is_cancel_requested = True
         run.lost_wakeups = None
-        run.call_soon(run.main.cancel)
+        run.call_soon(run.cancel_function)
         run.call_soon(run.updates.cancel)
 
 
 @_on("activity_task_scheduled")
 def _step_scheduled(run: Run, event: pb.ActivityTaskScheduledEventAttributes, event_id: int) -> None:
-    step = match(run, event.activity_id, event_id)
-    if isinstance(step, Step) and not step.ticket and event.input.payloads:
-        step.ticket = event.input.payloads[0].data
+    # A step that this run has sent has its ticket.
+    is_known = getattr(run.open.get(event.activity_id), "ticket", None)
+    ticket = None if is_known or not event.input.payloads else event.input.payloads[0]
+    step = match(run, event.activity_id, event_id, recorded_id(ticket) if ticket else None)
+    if ticket and isinstance(step, Step):
+        step.adopt(ticket)
 
 
 @_on("activity_task_completed")
@@ -141,10 +145,16 @@ def _step_failed(run: Run, event: _StepEnd, _: int) -> None:
         "activity_type": {"name": well_formed(step.name)}, "retry_state": getattr(event, "retry_state", 0),
     }  # fmt: skip
     cause = getattr(event, "failure", None) or ending("Cancelled", "the step was cancelled")
-    if cause.source == PAUSE_SOURCE and run.rules.format > 1:
+    if cause.source == PAUSE_SOURCE and run.rules.stalls_on_mistakes:
         run.refuse(
             f"{step.id} may have acted and should pause, which this server cannot do: {cause.message}. "
             "Fix that, and reset the workflow to before the step"
+        )
+    is_used_up = info["retry_state"] == pb.RETRY_STATE_MAXIMUM_ATTEMPTS_REACHED and not cause.application_failure_info.non_retryable
+    if is_used_up and isinstance(step, Activity) and step.pauses and not (step.is_unwanted or run.is_replaying or run.limits.pauses_steps):
+        run.refuse_by_limits(
+            f"{step.id} has used up its attempts and should pause, which this server cannot do: {cause.message}. Fix that, and reset "
+            "the workflow to before the step. To let the function get the failure, give the step on_max_attempts='fail'"
         )
     failure = pb.Failure(message=f"step {step.id} failed", cause=cause, activity_failure_info=info)
     step.end(error=step_error(step, failure))

@@ -19,8 +19,8 @@ def _delaying(task: Task | None) -> list[Operation]:
 
 
 async def await_cancellation(run: RunState) -> None:
-    """Holds new work of a strict run back until it is known whether such a cancellation reaches it."""
-    while run.rules.is_strict and (operations := _delaying(current_task(run))):
+    """Holds new work back until it is known whether such a cancellation reaches it."""
+    while run.rules.checks_blocks and (operations := _delaying(current_task(run))):
         await asyncio.wait(operations)
         run.idle_waiters.append(idle := Future(run))
         await idle

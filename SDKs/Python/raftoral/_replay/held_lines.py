@@ -4,7 +4,7 @@ import contextvars
 import logging
 import threading
 
-from .._errors import LOGGED_ONCE, log
+from .._errors import log
 
 # Code that logs more between two steps runs in an ordinary workflow task.
 HELD_LINE_COUNT_MAX = 100
@@ -27,20 +27,19 @@ class HeldLines:
         _thread.holder = None
 
     def add(self, record: logging.LogRecord) -> None:
-        if _freeze(record) and (len(self.lines) < HELD_LINE_COUNT_MAX or _is_logged_once(record)):
+        if _freeze(record) and len(self.lines) < HELD_LINE_COUNT_MAX:
             self.lines.append((record, contextvars.copy_context()))
         else:
             self.is_complete = False
 
     def release(self, is_confirmed: bool) -> None:
         """After a wrong assumption, the real workflow task logs its own lines."""
-        for record, variables in self.lines:
-            if is_confirmed or _is_logged_once(record):
-                try:
-                    variables.run(logging.getLogger(record.name).handle, record)
-                except Exception:  # noqa: BLE001
-                    # The failure of a user's filter must not lose the attempts of the response.
-                    logging.Handler().handleError(record)
+        for record, variables in self.lines if is_confirmed else ():
+            try:
+                variables.run(logging.getLogger(record.name).handle, record)
+            except Exception:  # noqa: BLE001
+                # The failure of a user's filter must not lose the attempts of the response.
+                logging.Handler().handleError(record)
 
 
 class _Thread(threading.local):
@@ -48,10 +47,6 @@ class _Thread(threading.local):
 
 
 _thread = _Thread()
-
-
-def _is_logged_once(record: logging.LogRecord) -> bool:
-    return LOGGED_ONCE.keys() <= vars(record).keys()
 
 
 def _freeze(record: logging.LogRecord) -> bool:

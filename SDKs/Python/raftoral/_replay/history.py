@@ -5,20 +5,18 @@ A live run takes the same path as a replay, so races have the same winner.
 
 import contextlib
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any, cast
 
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.names import MAP_NAME, PIN_MARKER, SEEN_MARKER, UNFIT_MARKER, WAIT_MARKER, WAKE_SIGNAL
-from .._wire.rules import FORMAT_2, STRICT
+from .._wire.rules import LENIENT, STRICT, recorded_rules
 from .definitions import ClassDefinition, Definition
-from .draws import Moved
 from .events import HANDLERS, mismatch
-from .formats import rules_of
 from .maps.batch import BatchFunction
 from .objects.holder import Holder
-from .operations import Timer
+from .operations import Timer, recorded_id
 from .order import Order
 from .run import Run
 from .state import changed, marker
@@ -47,22 +45,8 @@ OWN_ENDS = {
 _TIMER_SECONDS_MAX = 50 * 365 * 86_400
 
 
-def feed(run: Run, events: Sequence[pb.HistoryEvent], renew: Callable[[], Run]) -> None:
-    """Skips the events that the run has read already. Raises the error for which the run stalls.
-
-    Only the end of a replay tells a moved draw from an added one. Then `renew` replaces the run, for a second replay.
-    """
-    try:
-        return _feed(run, events)
-    except Moved as moved:
-        records = moved.records
-    run.evict()
-    run = renew()
-    run.draws.moved = records
-    _feed(run, events)
-
-
-def _feed(run: Run, events: Sequence[pb.HistoryEvent]) -> None:
+def feed(run: Run, events: Sequence[pb.HistoryEvent]) -> None:
+    """Skips the events that the run has read already. Raises the error for which the run stalls."""
     if run.mistake:
         raise run.mistake
     kinds = [event.event_type for event in events]
@@ -114,7 +98,7 @@ def seen_marker(run: Run, held_count: int) -> pb.Command | None:
     run.draws.write_unsent(seen)
     if run.signals.unsent:
         seen["signals"] = run.signals.take_unsent()
-    if held_count and run.rules.is_strict:
+    if held_count and run.rules.checks_changes:
         seen["held"] = held_count
     if not seen:
         return None
@@ -124,7 +108,7 @@ def seen_marker(run: Run, held_count: int) -> pb.Command | None:
 
 
 def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -> "_Audit | None":
-    """The code runs before the events that record its rules and its markers."""
+    """The code runs before the events that record its rules, its markers and the ids of its steps."""
     name = events[0].workflow_execution_started_event_attributes.workflow_type.name
     found = cast(Definition, BatchFunction()) if name == MAP_NAME else run.host.function(name)
     if isinstance(found, ClassDefinition):
@@ -132,10 +116,10 @@ def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -
         found = run.holder.method
     run.function = found
     if _COMPLETED not in kinds:
-        run.rules = STRICT if run.function._app._is_strict else FORMAT_2
+        run.rules = STRICT if run.function._app._is_strict else LENIENT
         return None
-    run.rules = rules_of(events[kinds.index(_COMPLETED)].workflow_task_completed_event_attributes.sdk_metadata.lang_used_flags)
-    run.order = Order() if run.rules.is_strict else None
+    run.rules = recorded_rules(events[kinds.index(_COMPLETED)].workflow_task_completed_event_attributes.sdk_metadata.lang_used_flags)
+    run.order = Order() if run.rules.compares_arguments else None
     audit = _Audit(run)
     for event, kind in zip(events, kinds, strict=True):
         if kind == _SIGNALED and (signal := event.workflow_execution_signaled_event_attributes).signal_name == WAKE_SIGNAL:
@@ -143,6 +127,10 @@ def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -
             with contextlib.suppress(TypeError, ValueError):
                 event_id, names = values.unpack(signal.input)
                 run.recall(Wakeup(int(event_id), list(map(str, names))))
+        if kind == pb.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED and run.rules.has_step_ids:
+            scheduled = event.activity_task_scheduled_event_attributes
+            if scheduled.input.payloads and (step_id := recorded_id(scheduled.input.payloads[0])):
+                run.places.learn(scheduled.activity_id, step_id)
         if kind != pb.EVENT_TYPE_MARKER_RECORDED:
             continue
         attributes = event.marker_recorded_event_attributes
@@ -161,8 +149,7 @@ def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -
             run.pin_event_ids[key] = event.event_id
         elif name == WAIT_MARKER and event.HasField("user_metadata"):
             run.shown_wait = values.take(event.user_metadata.summary)
-    run.draws.records = run.draws.moved or run.draws.records
-    return audit if run.rules.format > 1 else None
+    return audit if run.rules.checks_replay else None
 
 
 def _lasts(timer: Timer, span: float) -> bool:
@@ -208,7 +195,7 @@ class _Audit:
 
     def check_surplus(self) -> None:
         """Code that does more than the history has may have lost a wait, so that the next one has taken its outcome."""
-        if self.surplus_count > 0 and self.run.rules.is_strict:
+        if self.surplus_count > 0 and self.run.rules.checks_changes:
             raise mismatch(self.run, self.completed_id, "a workflow task that began nothing further")
         while self.fresh_timers:
             timer = self.fresh_timers.pop()
@@ -224,7 +211,7 @@ class _Audit:
             if run.order:
                 run.order.check_unsent(run)
             for timer, span in self.timers.items():
-                run.doubt(timer.name, changed(timer.event_id, f"{timer.id} of {span:g} s", f"asks for {timer.seconds:g} s"))
+                run.doubt(changed(timer.event_id, f"{timer.id} of {span:g} s", f"asks for {timer.seconds:g} s"))
         run.patches.check(run)
-        run.draws.check(run)
+        run.draws.check()
         run.signals.check(run)

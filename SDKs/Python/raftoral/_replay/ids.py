@@ -1,13 +1,15 @@
-"""The ids of steps, from which their idempotency keys follow.
+"""The places of steps in a history, and their idempotency keys.
 
-An id is a name and its occurrence. If the occurrence depends on which of several results came first, a restore or a reset can
-give it to another step. Such a step runs, but has no key.
+A place is a name and its occurrence, `NAME#N`. After a reset or a deploy, an occurrence may mean another item. So a step that has an
+id gets its key from that, and in a strict run only the first step of a name gets one from its place.
 """
 
 import dataclasses
 import hashlib
+import uuid
 
-from .loop import RunLoop, Task
+from .._errors import Mismatch
+from .state import RunState
 
 # Servers refuse longer ids and names.
 ID_BYTE_COUNT_MAX = 1_000
@@ -24,56 +26,78 @@ def well_formed(text: str) -> str:
     return f"{head}~{hashlib.sha256(data).hexdigest()[:32]}~{tail}"
 
 
+def _place(name: str, number: int) -> str:
+    return well_formed(f"{name}#{number}")
+
+
 @dataclasses.dataclass(slots=True)
-class _Use:
-    number: int
-    task: Task
-    moment: int
-    is_certain: bool
+class Place:
+    text: str
+    # With its prefixes.
+    name: str
+    step_id: str | None
+    has_positional_key: bool
+
+    def adopt(self, recorded_id: str | None) -> None:
+        """A scheduled step keeps its key when a deploy adds or removes its id. Only one without a key gets that of its new id."""
+        if recorded_id is not None or self.has_positional_key:
+            self.step_id = recorded_id
+
+    def key(self, run: RunState) -> str | None:
+        if self.step_id is not None:
+            return str(uuid.uuid5(uuid.UUID(run.key(f"id {self.name}")), self.step_id))
+        return run.key(self.text) if self.has_positional_key else None
 
 
-class StepIDs:
+class Places:
     def __init__(self) -> None:
-        self.last: dict[str, _Use] = {}
+        self.counts: dict[str, int] = {}
+        # The names and ids that the code has used.
+        self.used: set[tuple[str, str]] = set()
+        # The places that a replayed history records with ids, and those places by their ids.
+        self.recorded: set[str] = set()
+        self.recorded_by_id: dict[str, list[str]] = {}
+        # With recorded ids, places are taken in any order. The searches for steps with and without ids resume at these numbers.
+        self.taken: set[str] = set()
+        self.cursors: dict[tuple[str, bool], int] = {}
 
-    def next(self, name: str, task: Task, loop: RunLoop, is_chosen: bool) -> tuple[str, bool]:
-        """Returns the id, and whether the order of results has no influence on it. A chosen name is taken to be unique."""
+    def learn(self, place: str, step_id: str) -> None:
+        self.recorded.add(place)
+        self.recorded_by_id.setdefault(step_id, []).append(place)
+
+    def take(self, run: RunState, name: str, step_id: str | None, is_always_keyed: bool) -> Place:
         name = well_formed(name)
-        former = self.last.get(name)
-        # Tasks with the same code will use the same names, so even the first of them gets no key.
-        is_certain = is_chosen or not (task.reads_queue or task.parent and self.has_twin(task, loop))
-        if former and is_certain:
-            is_certain = former.is_certain and (former.moment == loop.moment or self.follows(former, task))
-        if use := former:
-            use.number += 1
-            use.task, use.moment, use.is_certain = task, loop.moment, is_certain
-        else:
-            use = self.last[name] = _Use(1, task, loop.moment, is_certain)
-        return well_formed(f"{name}#{use.number}"), is_certain
+        number = self.counts[name] = self.counts.get(name, 0) + 1
+        if not run.rules.has_step_ids:
+            step_id = None
+        elif step_id is not None:
+            if (name, step_id) in self.used:
+                run.refuse(
+                    f"two steps {name} have the id {step_id!r}, so they would share a key. Remove duplicates from the items. "
+                    "If both must act, add what tells them apart to the id, such as the position or the number of the try"
+                )
+            self.used.add((name, step_id))
+        if self.recorded:
+            number = self.recorded_number(run, name, step_id) or self.free_number(name, step_id is not None)
+            self.taken.add(_place(name, number))
+        return Place(_place(name, number), name, step_id, number == 1 or is_always_keyed or not run.rules.needs_step_ids)
 
-    @staticmethod
-    def has_twin(task: Task, loop: RunLoop) -> bool:
-        while task.parent:
-            if task.born != loop.moment and len(task.twins) > 1:
-                return True
-            task = task.parent
-        return False
+    def recorded_number(self, run: RunState, name: str, step_id: str | None) -> int | None:
+        for place in self.recorded_by_id.get(step_id or "", ()):
+            if place == _place(name, number := int(place.rpartition("#")[2])):
+                if place in self.taken:
+                    message = (
+                        f"[TMPRL1100] The history records {place} with the id {step_id!r}, but the function gives that place to a step "
+                        "without an id. Restore the former code, or begin the steps of this name in their recorded order"
+                    )
+                    run.stall(Mismatch(message))
+                return number
+        return None
 
-    @staticmethod
-    def follows(former: _Use, task: Task) -> bool:
-        """Whether the code itself puts this task's step after the former one."""
-        if task.has_raced:
-            return False
-        if former.task is task:
-            return True
-        # Each ancestor of the former task, and its child on the way there.
-        branches: dict[Task, Task | None] = {former.task: None}
-        ancestor = former.task
-        while ancestor.parent:
-            branches[ancestor.parent], ancestor = ancestor, ancestor.parent
-        while task not in branches:
-            if task.born < former.moment or not task.parent:
-                return False
-            task = task.parent
-        branch = branches[task]
-        return branch is None or branch.done() or branch.born == former.moment
+    def free_number(self, name: str, has_id: bool) -> int:
+        """A step without an id may have had one before a deploy, so it also takes a place that is recorded with an id."""
+        number = self.cursors.get((name, has_id), 1)
+        while (place := _place(name, number)) in self.taken or has_id and place in self.recorded:
+            number += 1
+        self.cursors[name, has_id] = number
+        return number

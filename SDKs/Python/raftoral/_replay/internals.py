@@ -79,15 +79,6 @@ def is_wait_for(caller: FrameType) -> bool:
     return caller.f_globals is _TASKS_GLOBALS and caller.f_code.co_name in ("wait_for", "_cancel_and_wait")
 
 
-def kind_of_wait(caller: FrameType) -> Literal["queue", "race"] | None:
-    """For a caller of `create_future` whose outcome depends on the order of results."""
-    if not _module(caller).startswith("asyncio."):
-        return None
-    if caller.f_code.co_qualname == "Queue.get":
-        return "queue"
-    return "race" if caller.f_locals.get("return_when", asyncio.ALL_COMPLETED) != asyncio.ALL_COMPLETED else None
-
-
 def primitive_of(frame: FrameType) -> Any:
     """The lock, event or queue whose method has this frame, or None."""
     return frame.f_locals.get("self") if _module(frame).startswith(("asyncio.locks", "asyncio.queues", "anyio.")) else None

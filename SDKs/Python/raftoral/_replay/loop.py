@@ -48,7 +48,7 @@ def current_task(loop: "RunLoop") -> "Task":
 class Task(asyncio.Task[Any]):
     """It hashes by its order of creation, so the sets of `asyncio.wait` have the same order in every replay."""
 
-    __slots__ = "born", "code", "group_host", "has_raced", "parent", "reads_queue", "scopes", "serial", "twins", "undos"
+    __slots__ = "code", "group_host", "parent", "scopes", "serial", "undos"
     is_unwanted = False
     # It has worked for a saga within which it does not run.
     is_shared = False
@@ -57,15 +57,10 @@ class Task(asyncio.Task[Any]):
 
     def __init__(self, coroutine: Any, loop: "RunLoop", name: str | None, context: contextvars.Context | None) -> None:
         parent: Any = asyncio.current_task(loop) if loop.tasks else None
-        self.serial, self.born = next(loop.serials), loop.moment
+        self.serial = next(loop.serials)
         self.code = getattr(coroutine, "cr_code", None)
-        # The serials of the running tasks with its code, whose hash is slow.
-        self.twins = loop.twins.setdefault(self.code, set())
         self.parent: Task | None = parent
         self.scopes: tuple[object, ...] = parent.current_scopes() if parent else ()
-        # Whether what it does may depend on which of several results came first. `StepIDs` needs that.
-        self.has_raced: bool = bool(parent and parent.has_raced)
-        self.reads_queue: bool = bool(parent and parent.reads_queue)
         # The compensations that wait for the step which they undo.
         self.undos: list[Any] = []
         # The task that has opened its group, and waits for it.
@@ -139,6 +134,8 @@ class Future(asyncio.Future[Any]):
     __slots__ = ("serial",)
     # Its waiter gets its result even after a cancellation.
     outlasts_cancellation = False
+    # It stands for a sleep, or for the wait for a signal.
+    is_wait = False
 
     def __init__(self, loop: "RunLoop") -> None:
         asyncio.Future.__init__(self, loop=loop)
@@ -204,7 +201,7 @@ class RunLoop(_FixedLoop):
     __slots__ = (
         "cancel_scopes", "deferred", "feeder", "generator_sagas", "idle_waiters",
         "is_abandoned", "is_evicted", "is_read_only", "mistake",
-        "moment", "outer", "progress", "ready", "serials", "tasks", "twins",
+        "outer", "progress", "ready", "serials", "tasks",
     )  # fmt: skip
 
     def __init__(self, workflow_id: str) -> None:
@@ -223,11 +220,8 @@ class RunLoop(_FixedLoop):
         self.tasks: dict[Task, None] = {}
         # Those whose cancellation has to wait.
         self.deferred: dict[Task, None] = {}
-        self.twins: dict[object, set[int]] = {}
-        # A generator shares its context variables with its consumer, so a strict run keeps its sagas out of `scopes`.
+        # A generator shares its context variables with its consumer, so its sagas stay out of `scopes`.
         self.generator_sagas: dict[object, FrameType] = {}
-        # Counts the events that have woken the code.
-        self.moment = 0
         # They continue when all other code is blocked.
         self.idle_waiters: list[Future] = []
         self.is_evicted = self.is_read_only = False
@@ -237,7 +231,6 @@ class RunLoop(_FixedLoop):
     def settle(self) -> None:
         """Runs the code until it is blocked. Call it from a plain callback, because tasks cannot nest."""
         self.outer = running_loop()
-        self.moment += 1
         if self.cancel_scopes:
             self.cancel_scopes.begin_event()
         set_running_loop(self)
@@ -349,21 +342,16 @@ class RunLoop(_FixedLoop):
     def begin_task(self, coroutine: Any, name: str | None, context: contextvars.Context | None) -> Task:
         task = Task(coroutine, self, name, context)
         self.tasks[task] = None
-        task.twins.add(task.serial)
         # This callback is neither a waiter nor a group.
         asyncio.Task.add_done_callback(task, self.forget)
         return task
 
     def forget(self, task: Task) -> None:
         del self.tasks[task]
-        task.twins.remove(task.serial)
         self.progress += 1
 
     def create_future(self) -> Future:
         internals.unbind_primitive(frame_at(1))
-        if kind := internals.kind_of_wait(frame_at(1)):
-            current_task(self).has_raced = True
-            current_task(self).reads_queue |= kind == "queue"
         return Relay(self) if internals.is_wait_for(frame_at(1)) else Future(self)
 
     def call_soon(self, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None) -> Handle:

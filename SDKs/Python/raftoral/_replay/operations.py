@@ -15,15 +15,14 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import ARGUMENTS_KEY
 from .._wire.messages import command, duration, field
-from .._wire.names import OWN_TIMEOUT_ENTRY, TICKET_ENCODING
+from .._wire.names import DEFAULT_ATTEMPTS, FAIL_ENTRY, OWN_TIMEOUT_ENTRY, PAUSE_ENTRY, STEP_ID_KEY, TICKET_ENCODING, UNDOES_KEY
 from .arguments import digest_of
-from .ids import well_formed
+from .ids import Place, well_formed
 from .state import Operation, RunState, shortened
 from .variables import of_attempt
 
 Call = tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]
-# A payload with the digest follows from this by appending its length and its bytes.
-_DIGEST_PREFIX = pb.Payload(metadata={"encoding": b"binary/plain"}).SerializeToString() + b"\x12"
+_BINARY_LABEL = pb.Payload(metadata={"encoding": b"binary/plain"}).SerializeToString()
 _Schedule = pb.ScheduleActivityTaskCommandAttributes
 _COMMANDS = pb.RespondWorkflowTaskCompletedRequest.DESCRIPTOR.fields_by_name["commands"].number
 _ATTRIBUTES = pb.Command.DESCRIPTOR.fields_by_name["schedule_activity_task_command_attributes"].number
@@ -31,9 +30,10 @@ _ID = _Schedule.DESCRIPTOR.fields_by_name["activity_id"].number
 _TYPE_FIELD = pb.Command(command_type=pb.COMMAND_TYPE_SCHEDULE_ACTIVITY_TASK).SerializeToString()
 _EAGER_FIELD = _Schedule(request_eager_execution=True).SerializeToString()
 _TICKET_BYTE_COUNT = 8
-# The input of a step, which ends with the bytes of its ticket.
-_BLANK_INPUT = _Schedule(input={"payloads": [{"metadata": {"encoding": TICKET_ENCODING.encode()}, "data": bytes(_TICKET_BYTE_COUNT)}]})
-_INPUT_PREFIX = _BLANK_INPUT.SerializeToString()[:-_TICKET_BYTE_COUNT]
+_INPUT = _Schedule.DESCRIPTOR.fields_by_name["input"].number
+_PAYLOADS = pb.Payloads.DESCRIPTOR.fields_by_name["payloads"].number
+_METADATA, _DATA = (pb.Payload.DESCRIPTOR.fields_by_name[name].number for name in ("metadata", "data"))
+_TICKET_LABEL = pb.Payload(metadata={"encoding": TICKET_ENCODING.encode()}).SerializeToString()
 # The application may seed the shared generator.
 _tickets = random.Random()
 if hasattr(os, "register_at_fork"):
@@ -41,7 +41,7 @@ if hasattr(os, "register_at_fork"):
 
 
 class StepOptions(NamedTuple):
-    attempts: int = 10
+    attempts: int | None = None
     timeout: float = 600
     backoff: float = 1
     backoff_max: float = 100
@@ -51,20 +51,29 @@ class StepOptions(NamedTuple):
 
 
 @functools.lru_cache(maxsize=1_000)
-def _schedule(
-    name: str, options: StepOptions, queue: str, lease: float, on_max_attempts: str | None, is_timed_by_worker: bool
-) -> bytes:
-    choices = [f"RaftoralOnMaxAttempts:{on_max_attempts}"] if on_max_attempts else []
+def _schedule(name: str, options: StepOptions, queue: str, lease: float, pauses: bool, can_pause: bool, is_timed_by_worker: bool) -> bytes:
+    choices = [PAUSE_ENTRY if pauses else FAIL_ENTRY]
     retry = {
         "initial_interval": duration(options.backoff),
         "maximum_interval": duration(max(options.backoff, options.backoff_max)),
-        "maximum_attempts": options.attempts,
+        # On a server that cannot pause, a step goes on trying instead. 0 is no limit.
+        "maximum_attempts": options.attempts or (0 if pauses and not can_pause else DEFAULT_ATTEMPTS),
         "non_retryable_error_types": [*choices, OWN_TIMEOUT_ENTRY] if is_timed_by_worker else choices,
     }
     return _Schedule(
         task_queue={"name": options.queue or queue}, retry_policy=retry, activity_type={"name": well_formed(name)},
         start_to_close_timeout=duration(options.timeout), heartbeat_timeout=duration(options.lease or lease),
     ).SerializeToString()  # fmt: skip
+
+
+def _metadata(name: str, value: bytes) -> bytes:
+    """An entry of a map has its key and its value in the fields 1 and 2."""
+    return field(_METADATA, field(1, name.encode()) + field(2, value))
+
+
+def recorded_id(ticket: pb.Payload) -> str | None:
+    is_ticket = ticket.metadata.get("encoding") == TICKET_ENCODING.encode()
+    return ticket.metadata[STEP_ID_KEY].decode() if is_ticket and STEP_ID_KEY in ticket.metadata else None
 
 
 async def now(time: datetime | None = None) -> str:
@@ -78,13 +87,14 @@ class Activity(Operation):
     __slots__ = "input", "options"
     options: StepOptions
     input: pb.Payloads
-    # A step with the option `undo`. Its attempts end only with their bodies or their leases.
+    # A step with the option `undo`.
     is_bound = False
+    # A compensation must not overtake its body, so its attempts end only with their bodies or their leases.
+    is_in_saga = False
 
     @property
-    def on_max_attempts(self) -> str | None:
-        """None leaves the choice to the namespace."""
-        return self.options.on_max_attempts or self.run.function._app._on_max_attempts
+    def pauses(self) -> bool:
+        return (self.options.on_max_attempts or self.run.function._app._on_max_attempts) != "fail"
 
     def scheduling(self, fields: bytes, lease: float, is_timed_by_worker: bool = False) -> bytes:
         """Its command with these further attributes, as an encoded field of a completion."""
@@ -94,7 +104,7 @@ class Activity(Operation):
             fields += _Schedule(priority={"fairness_key": run.flow_key}).SerializeToString()
         if run.header:
             fields += _Schedule(header=run.header).SerializeToString()
-        constant = _schedule(self.name, self.options, run.queue, lease, self.on_max_attempts, is_timed_by_worker)
+        constant = _schedule(self.name, self.options, run.queue, lease, self.pauses, run.limits.pauses_steps, is_timed_by_worker)
         return field(_COMMANDS, _TYPE_FIELD + field(_ATTRIBUTES, field(_ID, self.id.encode()) + constant + fields))
 
     def write(self, completion: pb.RespondWorkflowTaskCompletedRequest) -> None:
@@ -108,7 +118,7 @@ class Step(Activity):
     """Its input is a random ticket, by which a worker knows that its closure is of the same history as the task."""
 
     __slots__ = (
-        "call", "compensation", "digest", "has_key", "has_other_arguments", "hint", "is_clock", "is_eager", "needs_thread",
+        "call", "compensation", "digest", "has_other_arguments", "hint", "is_clock", "is_eager", "needs_thread", "place",
         "ticket", "variables",
     )  # fmt: skip
     call: Call
@@ -118,19 +128,28 @@ class Step(Activity):
     # Of a bound step, also if it was cancelled too late.
     stored_result: pb.Payloads | None = None
 
-    def __init__(self, run: RunState, step_id: str, name: str, call: Call) -> None:
-        Activity.__init__(self, run, step_id, name)
+    def __init__(self, run: RunState, place: Place, name: str, call: Call) -> None:
+        Activity.__init__(self, run, place.text, name)
+        self.place = place
         self.hint: Any = Any
         self.ticket = self.digest = b""
-        self.has_key = True
         self.compensation: Compensation | None = None
         self.is_eager = self.is_clock = False
         # Its ticket has another digest, so its result must tell with which arguments it has acted.
         self.has_other_arguments = False
         self.set_call(call)
-        # The digest is taken at once, because the arguments may change later.
-        if run.rules.is_strict:
-            self.digest = digest_of(run.original_id + name, *call)
+        # The digest is taken at once, because the arguments may change later. A step with an id may be recorded without it.
+        if run.rules.compares_arguments and (place.step_id is None or run.is_replaying):
+            self.digest = digest_of(run.original_id + name, *call, run.rules.has_lenient_digests)
+
+    @property
+    def key(self) -> str | None:
+        return self.place.key(self.run)
+
+    def adopt(self, ticket: pb.Payload) -> None:
+        """A replay has found its record."""
+        self.ticket = ticket.data
+        self.place.adopt(recorded_id(ticket))
 
     def set_call(self, call: Call) -> None:
         self.call, body = call, call[0]
@@ -161,19 +180,17 @@ class Step(Activity):
     def encode(self) -> bytes:
         """Draws its ticket, and returns its `scheduling`."""
         self.ticket = _tickets.getrandbits(8 * _TICKET_BYTE_COUNT).to_bytes(_TICKET_BYTE_COUNT)
-        fields = _INPUT_PREFIX + self.ticket
-        if self.digest or self.compensation:
-            self.annotate((attributes := _Schedule.FromString(fields)).input.payloads[0])
-            fields = attributes.SerializeToString()
+        ticket = _TICKET_LABEL + field(_DATA, self.ticket)
+        if self.place.step_id is not None:
+            ticket += _metadata(STEP_ID_KEY, self.place.step_id.encode())
+        elif self.digest:
+            ticket += _metadata(ARGUMENTS_KEY, _BINARY_LABEL + field(_DATA, self.digest))
+        if self.compensation and self.compensation.undone:
+            ticket += _metadata(UNDOES_KEY, self.compensation.undone.id.encode())
+        fields = field(_INPUT, field(_PAYLOADS, ticket))
         if self.is_eager:
             fields += _EAGER_FIELD
-        return self.scheduling(fields, self.run.host.lease, self.run.rules.format > 1 or self.is_bound)
-
-    def annotate(self, ticket: pb.Payload) -> None:
-        if self.digest:
-            ticket.metadata[ARGUMENTS_KEY] = b"%b%c%b" % (_DIGEST_PREFIX, len(self.digest), self.digest)
-        if self.compensation and self.compensation.undone:
-            ticket.metadata["undoes"] = self.compensation.undone.id.encode()
+        return self.scheduling(fields, self.run.host.lease, self.run.rules.has_own_timeouts or self.is_bound)
 
 
 @dataclasses.dataclass(eq=False)
@@ -181,8 +198,7 @@ class Compensation:
     """A step that a saga begins if its block fails."""
 
     name: str
-    id: str
-    has_key: bool
+    place: Place
     call: Call
     options: StepOptions
     serial: int
@@ -197,7 +213,7 @@ class Compensation:
     variables: contextvars.Context = dataclasses.field(default_factory=contextvars.copy_context)
 
     def complaint(self) -> str:
-        return f"it is not known which step {self.id} undoes: put one undo directly before each ctx.step"
+        return f"it is not known which step {self.place.text} undoes: put one undo directly before each ctx.step"
 
 
 class CompensatingCall(NamedTuple):

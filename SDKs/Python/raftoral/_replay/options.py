@@ -1,12 +1,14 @@
-"""The options and names of steps."""
+"""The options, names and ids of steps."""
 
 from collections.abc import Callable
 from functools import partial
 from typing import Any, Literal, TypedDict
+from uuid import UUID
 
 from .._wire.messages import Duration, seconds
 from .._wire.settings import check_names
-from .loop import Task, current_task, scopes
+from .ids import Place, well_formed
+from .loop import scopes
 from .operations import StepOptions
 from .run import Run
 from .updates import UpdateScope
@@ -16,6 +18,7 @@ class CallOptions(TypedDict, total=False):
     """See docs/functions/behavior.md for the meaning and the default of each option."""
 
     name: str
+    id: str | int | UUID
     attempts: int
     timeout: Duration
     backoff: Duration
@@ -34,7 +37,7 @@ def check_choice(on_max_attempts: object) -> None:
 def checked(former: StepOptions, options: CallOptions) -> StepOptions:
     check_names(options, CallOptions)
     check_choice(options.get("on_max_attempts"))
-    given: dict[str, Any] = {name: value for name, value in options.items() if name not in ("name", "undo")}
+    given: dict[str, Any] = {name: value for name, value in options.items() if name not in ("name", "id", "undo")}
     for name in given.keys() - {"queue", "on_max_attempts"}:
         given[name] = seconds(given[name])
         if not given[name] > 0:
@@ -53,22 +56,19 @@ def step_name(run: Run, body: Any) -> str:
     return name
 
 
-def _may_serve_others(run: Run, task: Task, update: UpdateScope) -> bool:
-    """A task that its handler does not await may consume a queue. After a reset, another update could be its creator."""
-    while task.parent and update in task.scopes:
-        host = task.group_host
-        is_in_own_group = isinstance(host, Task) and (host is task.parent or update in host.scopes)
-        is_in_own_group |= host is run.updates.begun.get(update.id, False)
-        if not (task.born == run.moment or is_in_own_group or update in (task.waiter_scopes or ())):
-            return True
-        task = task.parent
-    return False
+def id_text(run: Run, given: object) -> str:
+    """Members of enums count by their values."""
+    if isinstance(given, str) and given:
+        return well_formed(str.__str__(given))
+    if isinstance(given, UUID):
+        return str(given)
+    if isinstance(given, int) and not isinstance(given, bool):
+        return well_formed(int.__repr__(given))
+    run.refuse(f"the option id is {given!r:.80}: give a string that is not empty, an integer or a UUID")
 
 
-def step_id(run: Run, name: str, is_chosen: bool) -> tuple[str, bool]:
+def take_place(run: Run, name: str, step_id: str | None = None, is_always_keyed: bool = False) -> Place:
     """The steps of an update are counted apart, because updates overlap."""
     if (within := scopes.get()) and isinstance(within[0], UpdateScope):
         name = f"{within[0].id}/{name}"
-        if run.rules.is_strict and _may_serve_others(run, current_task(run), within[0]):
-            return run.step_ids.next(name, current_task(run), run, is_chosen)[0], False
-    return run.step_ids.next(name, current_task(run), run, is_chosen)
+    return run.places.take(run, name, step_id, is_always_keyed)

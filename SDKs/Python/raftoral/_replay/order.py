@@ -1,7 +1,7 @@
 """Notices that a strict replay begins work of one name in another order, which the ids do not show.
 
-Where a name repeats, other arguments may be those of another item, so they stall. If the code allows new ones, only a certain
-reordering does: the arguments that one occurrence has lost turn up at another.
+A step that is recorded with an id has no digest. Where another one's name repeats, other arguments may be those of another item, so they stall.
+If the code allows new ones, only a certain reordering does: the arguments that one occurrence has lost turn up at another.
 """
 
 import hashlib
@@ -109,7 +109,8 @@ class Order:
                 raise Mismatch(
                     f"[TMPRL1100] Event {event_id} records {operation_id} with other arguments than the function gives it now. "
                     "Its name repeats, so it could get the result of another item, as in a loop over a set. Sort the items, or "
-                    "restore the former code. If each call still means the same item, begin the function with ctx.allow_new_arguments()"
+                    "restore the former code. If each call still means the same item, begin the function with ctx.allow_new_arguments(). "
+                    "Steps that are recorded with ids, as by ctx.options(id=item), are not compared"
                 )
 
     def check(self, call: _Call, operation_id: str) -> None:
@@ -117,7 +118,7 @@ class Order:
             event_id, former_id = self.lost[call]
             raise Mismatch(
                 f"[TMPRL1100] Event {event_id} records {former_id}, but the function gives its arguments to {operation_id}. "
-                "The order has changed, as when your code or a library loops over a set. Sort the items, or name each of "
-                "concurrent steps after its item, by ctx.options(name=...). This run continues only in its recorded order. "
+                "The order has changed, as when your code or a library loops over a set. Sort the items, or give "
+                "concurrent steps ids, by ctx.options(id=item): those are not compared. This run continues only in its recorded order. "
                 "If a deploy is the cause, restore the former code, or guard the change with ctx.patched"
             )

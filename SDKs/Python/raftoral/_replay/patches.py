@@ -1,4 +1,4 @@
-"""The patches of a run. A rollback looks like the removal of a patch, so a strict run wants the code to announce a removal."""
+"""The patches of a run. A rollback looks like the removal of a patch, so the code has to announce a removal."""
 
 from typing import Any
 
@@ -29,12 +29,12 @@ class Patches:
         return self.answers[name]
 
     def deprecate(self, run: RunState, name: str) -> None:
-        if not self.ask(run, name, is_deprecated=True) and run.rules.is_strict:
+        if not self.ask(run, name, is_deprecated=True) and run.rules.checks_changes:
             run.refuse(f"the run has passed the patch '{name}' without it: restore the former code until this run has ended")
 
     def check(self, run: RunState) -> None:
         """Ends a replay."""
-        if self.unasked and run.rules.is_strict:
+        if self.unasked and run.rules.checks_changes:
             name, event_id = next(iter(self.unasked.items()))
             raise Mismatch(
                 f"[TMPRL1100] Event {event_id} records the patch '{name}', but the function does not ask for it. After a rollback, "

@@ -2,7 +2,7 @@
 
 The failure's source names the class, its bases and its fields. The values of the fields follow the details, so they pass the codec.
 Nothing is imported by a stored name, and no constructor runs. If a replay does not find the same classes, the run stalls, because
-another `except` clause could match. A run that is not strict continues if its code cannot tell them apart, as with release 0.5.
+another `except` clause could match.
 """
 
 import contextlib
@@ -19,15 +19,13 @@ from .._wire import schema as pb
 from .._wire.failures import detail_room, error_of, new_failure
 from .._wire.rules import STRICT
 from .._wire.stored.annotations import annotations, resolved, unwrapped
-from .catchers import is_neutral, may_tell_apart
-from .internals import running_loop
 from .operations import Step
-from .state import Operation, RunState
+from .state import Operation
 
 _SOURCE = "raftoral/class "
 # The fields of one exception that are stored. Their values share the room of its details.
 FIELD_COUNT_MAX = 100
-_COMMON_FIELDS = {"message", "type", "_failure", "_subject", "_stand_in_for"}
+_COMMON_FIELDS = {"message", "type", "_failure", "_subject"}
 # How a field is stored: under its type hint, without one, or not at all.
 _HINTED, _PLAIN, _LOST = "hinted", "plain", "lost"
 
@@ -59,14 +57,6 @@ class _LostField:
             f"the field {self.name} of {owner.__name__} was not stored with the step's failure: "
             "give it a type hint, and a small value that can be stored"
         )
-
-
-class _StandIn:
-    def __getattr__(self, name: str) -> NoReturn:
-        """The missing class may have had this attribute, so no default may take its place."""
-        if not name.startswith("__") and isinstance(run := running_loop(), RunState):
-            run.stall(vars(self)["_stand_in_for"])
-        raise AttributeError(name)
 
 
 def _lineage(kind: type) -> list[type]:
@@ -170,7 +160,7 @@ def step_failure(step: Step, error: BaseException, has_store: bool = False) -> p
     """The failure of an attempt."""
     failure = new_failure(error, step.run.rules, has_store=has_store)
     # No code catches the failure of a compensation.
-    if step.run.rules.format == 1 or step.compensation or not isinstance(error, Failed):
+    if not step.run.rules.has_notes or step.compensation or not isinstance(error, Failed):
         return failure
     if type(error).__module__ == Failed.__module__:
         return failure
@@ -226,42 +216,16 @@ def step_error(step: Operation, failure: pb.Failure) -> BaseException:
     try:
         return _rebuild(step, record, stored, plain)
     except Exception as problem:  # noqa: BLE001
-        return _stand_in(step, record, plain, problem)
-
-
-def _copy_as(kind: type, plain: StepFailed) -> StepFailed:
-    error: StepFailed = _blank(kind)
-    vars(error).update(vars(plain))
-    BaseException.__init__(error, *plain.args)
-    return error
-
-
-@functools.lru_cache(maxsize=1_000)
-def _log_stand_in(function: str, name: str) -> None:
-    log.warning("%s gets a step's %s as a plain StepFailed: that class is missing or changed, and no code catches it", function, name)
-
-
-def _stand_in(step: Step, record: dict[str, Any], plain: StepFailed, problem: Exception) -> StepFailed:
-    """The failure without the user's classes. Stalls the run if its code might notice that."""
-    run, addresses = step.run, record["classes"]
-    titles = [name.rpartition(".")[2] for module, name, _ in addresses if not is_neutral(module)]
-    kept = [_find(step, *address) for address in addresses if is_neutral(address[0])]
-    if run.rules.is_strict or not titles or None in kept or may_tell_apart(run.function._body, titles):
         run.stall(problem)
-    kind = _joined((*filter(None, kept), _StandIn), titles[0], tuple(record["fields"]))
-    error = _copy_as(kind, plain)
-    for name in record["fields"]:
-        vars(error).pop(name, None)
-    vars(error)["_stand_in_for"] = problem
-    _log_stand_in(run.function.name, titles[0])
-    return error
 
 
 def _rebuild(step: Step, record: dict[str, Any], stored: dict[str, pb.Payload], plain: StepFailed) -> StepFailed:
     run, forms = step.run, record["fields"]
     classes = _recorded_classes(step, record["classes"])
     title = record["classes"][0][1].rpartition(".")[2]
-    error = _copy_as(_joined(tuple(classes), title, tuple(name for name in forms if name not in stored)), plain)
+    error: StepFailed = _blank(_joined(tuple(classes), title, tuple(name for name in forms if name not in stored)))
+    vars(error).update(vars(plain))
+    BaseException.__init__(error, *plain.args)
     for name, payload in reversed(stored.items()):
         what = f"the field {name} of {title} from {step.id}"
         if (hint := _hint(classes, name) if forms[name] == _HINTED else Any) is None:

@@ -1,7 +1,7 @@
 """Results of steps and children that do not fit their type hints.
 
-If the hint has changed, the run stalls: code that caught the error would take work that has succeeded for failed. A run that is
-not strict does get the error of a result that has never fitted. A pin records that, so each replay gets it, too.
+The run stalls: code that caught the error would take work that has succeeded for failed. Some stored runs rely on catching the
+error of a result that has never fitted. A pin records that error, so each replay gets it, too.
 """
 
 import json
@@ -11,7 +11,7 @@ from .._errors import Unfit, UsageError
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.names import NOTES_KEY
-from .._wire.rules import FORMAT_2, Rules
+from .._wire.rules import Rules
 from .state import RunState
 
 
@@ -19,7 +19,7 @@ def put(rules: Rules, value: object, payload: pb.Payload, hint: Any, what: str) 
     """Notes if the result does not fit the hint of the code that has made it."""
     noted = rules.put(value, payload, hint, what)
     # The writer has already read a value that is exact or needs no notes.
-    if noted and rules is FORMAT_2 and b'"hint":"exact"' not in noted:
+    if noted and rules.raises_unfit_results and b'"hint":"exact"' not in noted:
         try:
             rules.take(payload, hint, what, is_own=True)
         except UsageError:
@@ -57,9 +57,9 @@ def read(run: RunState, operation_id: str, result: pb.Payloads, hint: Any, child
         if pinned is None:
             return value
     except Exception as error:
-        if run.rules.format == 1:
+        if not run.rules.stalls_on_mistakes:
             raise
-        is_new = not (run.rules.is_strict or run.is_replaying) and (is_remote or _never_fitted(result))
+        is_new = run.rules.raises_unfit_results and not run.is_replaying and (is_remote or _never_fitted(result))
         if pinned is None and not is_new or (caught := _catchable(error, result, hint)) is None:
             run.stall(error)
         if pinned is None:

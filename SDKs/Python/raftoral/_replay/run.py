@@ -3,8 +3,10 @@
 import asyncio
 import contextvars
 import functools
+import hashlib
 import json
 import sys
+import uuid
 from collections.abc import Callable
 from typing import Any
 
@@ -14,13 +16,15 @@ from .._wire import values
 from .._wire.codec import TRACE_HEADER
 from .._wire.failures import failure_of
 from .._wire.flow_keys import key_attribute, stored_key
-from .._wire.messages import command
-from .._wire.names import FORMAT_HEADER, HELD_HEADER, KEYS_HEADER, SIGNALS_HEADER
+from .._wire.formats import FORMAT_HEADER, has_format_header
+from .._wire.messages import Duration, command, duration
+from .._wire.names import DELAY_HEADER, HELD_HEADER, KEYS_HEADER, SEED_HEADER, SIGNALS_HEADER
 from . import internals, results
 from .definitions import Host
 from .draws import Draws
 from .generators import Generators
-from .ids import StepIDs
+from .ids import Places
+from .leftovers import cancel_leftovers, has_wanted_work
 from .loop import IO_REMEDY, Task
 from .maps.messages import MapState
 from .objects.holder import Holder
@@ -29,12 +33,23 @@ from .order import Order
 from .patches import Patches
 from .signals import Signal, Signals
 from .state import RunState
+from .unawaited import Unawaited
 from .updates import Updates
 from .variables import of_function
 from .wakeups import LostWakeups, Wakeup, describe
 
 # Tells a child or a next run that release 0.5 has never derived keys from its own.
 _NEW_KEYS_HEADER = "raftoral-new-keys"
+# Code that answers each cancellation of a leftover task with a new task is left behind after so many rounds.
+_CLEANUP_ROUND_COUNT = 1_000
+
+
+def _seeded_id(seed: str, workflow_id: str, started: pb.WorkflowExecutionStartedEventAttributes) -> str:
+    """A start that a restore has lost, and that its client repeats, gets the same keys."""
+    digest = hashlib.sha256()
+    for payload in started.input.payloads:
+        digest.update(len(data := payload.data).to_bytes(8) + data)
+    return str(uuid.uuid5(uuid.UUID(seed), f"{started.workflow_type.name}\n{workflow_id}\n{digest.hexdigest()}"))
 
 
 class ContinueAsNew(BaseException):
@@ -43,7 +58,7 @@ class ContinueAsNew(BaseException):
 
 class Run(RunState):
     __slots__ = (
-        "attributes", "event", "generators", "lost_wakeups", "message_id", "order", "queries", "read_id", "sagas", "step_ids",
+        "attributes", "event", "generators", "lost_wakeups", "message_id", "order", "places", "queries", "read_id", "sagas", "unawaited",
         "used_draws", "used_patches", "used_signals", "used_updates",
     )  # fmt: skip
     # The last one that has woken the code. Of a forecast one, the server tells only the time in milliseconds.
@@ -54,7 +69,7 @@ class Run(RunState):
     parent: pb.WorkflowExecution | None = None
     # Whether release 0.5 may have run with its keys. Its format cannot tell, because a reset may change that.
     may_have_old_keys = True
-    is_cancel_requested = False
+    is_cancel_requested = has_timeout = False
     # Its last events are a forecast, which the server has yet to confirm.
     is_assuming = has_read_clock = False
     # In this workflow task, the code has read something that no forecast has.
@@ -76,7 +91,8 @@ class Run(RunState):
 
     def __init__(self, host: Host, workflow_id: str) -> None:
         super().__init__(host, workflow_id)
-        self.step_ids = StepIDs()
+        self.places = Places()
+        self.unawaited = Unawaited()
         # The last event that it has read, apart from those of a workflow task that the server may discard.
         self.read_id = 0
         # The last event that has brought a signal or an update.
@@ -121,8 +137,8 @@ class Run(RunState):
         return MapState()
 
     @functools.cached_property
-    def call_kinds(self) -> dict[str, str]:
-        """By the chosen id of an object's call: whether the code has first given it to a "child" or to an "undo"."""
+    def chosen_calls(self) -> dict[str, tuple[str, str, str]]:
+        """By the chosen id of an object's call: whether it was first a "child" or an "undo", its method, and its input's digest."""
         return {}
 
     @functools.cached_property
@@ -135,6 +151,7 @@ class Run(RunState):
         if started.HasField("parent_workflow_execution"):
             # A part of a message would keep the whole history in memory.
             self.parent = pb.WorkflowExecution.FromString(started.parent_workflow_execution.SerializeToString())
+        self.has_timeout = bool(started.workflow_execution_timeout.ByteSize() or started.workflow_run_timeout.ByteSize())
         if started.HasField("search_attributes"):
             self.flow_key = stored_key(started.search_attributes)
         if started.HasField("header") and (fields := started.header.fields):
@@ -143,7 +160,10 @@ class Run(RunState):
             # A retry, a cron schedule and a copied start repeat the headers of another run.
             is_fresh = started.initiator in (0, pb.CONTINUE_AS_NEW_INITIATOR_WORKFLOW)
             is_own = is_fresh and (started.continued_execution_run_id or started.parent_initiated_event_id)
-            self.may_have_old_keys = (_NEW_KEYS_HEADER if is_own else FORMAT_HEADER) not in fields
+            self.may_have_old_keys = _NEW_KEYS_HEADER not in fields if is_own else not has_format_header(fields)
+            is_first = not (started.continued_execution_run_id or self.parent)
+            if is_first and self.rules.has_seeds and SEED_HEADER in fields and fields[SEED_HEADER].data and (seed := values.take(fields[SEED_HEADER])):
+                self.original_id = _seeded_id(seed, self.workflow_id, started)
             if is_own and KEYS_HEADER in fields:
                 self.original_id = values.take(fields[KEYS_HEADER])
             if is_own and HELD_HEADER in fields:
@@ -157,7 +177,7 @@ class Run(RunState):
             self.result_hint = function._hint_for(self.rules)
         except UsageError:
             # Its callers may name the type themselves.
-            if self.rules.is_strict:
+            if self.rules.checks_usage:
                 raise
         if holder := self.holder:
             self.held_objects += (holder.object_id,)
@@ -173,23 +193,49 @@ class Run(RunState):
         if holder := self.holder:
             holder.resume(self)
         begin, finalize = sys.get_asyncgen_hooks()
-        # Histories of format 1 lack the steps of a generator's cleanup.
-        if self.rules.format > 1:
+        if self.rules.closes_generators:
             sys.set_asyncgen_hooks(self.generators.begin, self.generators.finalize)
         try:
             RunState.settle(self)
-            while (self.sagas or self.generators.begun) and self.main.done() and self.begin_cleanup():
+            for _ in range(_CLEANUP_ROUND_COUNT) if self.tasks and self.main.done() or self.generators.begun else ():
+                if not (self.main.done() and self.begin_cleanup()):
+                    break
                 RunState.settle(self)
         finally:
             sys.set_asyncgen_hooks(begin, finalize)
+        if self.unawaited.fresh and (complaint := self.unawaited.find_dropped()) and not self.is_failing():
+            self.stall(complaint)
         if holder:
             holder.suspend(self)
 
     def has_foreign_change(self) -> bool:
         return self.holder is not None and not self.is_evicted and self.holder.is_seal_broken()
 
+    def has_returned(self) -> bool:
+        """Whether the function has ended without a failure, so that the run waits for what it has left behind."""
+        if not self.rules.has_safe_ends or self.is_evicted or not self.main.done() or self.main.cancelled():
+            return False
+        return isinstance(self.main.exception(), ContinueAsNew | None)
+
+    def is_failing(self) -> bool:
+        """Then work that the code has not begun is dropped with the rest."""
+        is_undoing = any(getattr(saga, "undoing", None) for saga in self.sagas)
+        return self.is_evicted or self.is_cancel_requested or is_undoing or self.main.done() and not self.has_returned()
+
+    def leftovers(self) -> list[Task]:
+        own = {*self.generators.closers, *(self.used_updates.begun.values() if self.used_updates else ())}
+        return [task for task in self.tasks if task not in own]
+
+    def cancel_function(self) -> None:
+        if not self.main.cancel() and self.has_returned():
+            cancel_leftovers(self.leftovers(), spares_working=False)
+
     def begin_cleanup(self) -> bool:
         """A branch that the function leaves behind within a saga compensates before the run ends."""
+        if self.tasks and self.has_returned():
+            is_working = has_wanted_work(self)
+            if (has_cancelled := cancel_leftovers(self.leftovers(), spares_working=is_working)) or is_working:
+                return has_cancelled
         if self.updates.are_working():
             return False
         cancelled = [task for task in self.sagas.values() if not task.is_unwanted and task.cancel()]
@@ -205,7 +251,7 @@ class Run(RunState):
         self.lost_wakeups = self.lost_wakeups or LostWakeups()
         self.lost_wakeups.ahead.append(wakeup)
 
-    def header_for(self, name: str, is_own: bool, is_awaited: bool = True) -> pb.Header:
+    def header_for(self, name: str, is_own: bool, is_awaited: bool = True, delay: Duration | None = None) -> pb.Header:
         """For a child or the next run. If a reset or a restore starts that again under this name, it has the same keys."""
         header = pb.Header(fields=self.header.fields if self.header else {})
         values.put(self.key(name), header.fields[KEYS_HEADER])
@@ -215,6 +261,9 @@ class Run(RunState):
             values.put(None, header.fields[FORMAT_HEADER])
         if is_awaited and self.held_objects:
             values.put(self.held_objects, header.fields[HELD_HEADER])
+        if delay is not None:
+            span = duration(delay)
+            values.put(span["seconds"] * 1_000 + span["nanos"] // 1_000_000, header.fields[DELAY_HEADER])
         return header
 
     def is_repeating(self) -> bool:
@@ -244,7 +293,7 @@ class Run(RunState):
         """Timers are counted by their purposes, so that changed code cannot take that of a sleep for a timeout."""
         self.check_access()
         is_sleep = internals.ends_sleep(callback)
-        if self.rules.format == 1 or is_sleep:
+        if is_sleep or not self.rules.names_timers:
             purpose = title = "sleep"
         elif self.timed_signal is None:
             purpose = title = "timeout"
@@ -255,7 +304,9 @@ class Run(RunState):
         timer.due = (self.clock() if is_sleep else self.time()) + delay
         timer.callback = functools.partial(callback, *args)
         timer.context = context or contextvars.copy_context()
-        if self.rules.format > 1:
+        if is_sleep:
+            args[0].is_wait = True
+        if self.rules.names_timers:
             timer.summary = title + internals.calling_line()
         return timer
 
@@ -274,8 +325,8 @@ class Run(RunState):
         return result
 
     def is_over(self) -> bool:
-        """False while the function or a saga runs, or an update or the cleanup of a generator waits for its work."""
-        if not self.main.done() or self.sagas:
+        """False while the function or a saga runs, or its return, an update or the cleanup of a generator waits for open work."""
+        if not self.main.done() or self.sagas or self.open and self.has_returned() and has_wanted_work(self):
             return False
         return not (self.used_updates and self.used_updates.are_working() or self.generators.closers and self.open)
 
@@ -302,13 +353,17 @@ class Run(RunState):
             if not (failed := business_failure(error)):
                 raise
             closing = command("fail_workflow_execution", failure=failure_of(failed, self.rules, has_store=self.has_store))
-        return closing if self.is_over() else None
+        if not self.is_over():
+            return None
+        if self.unawaited.kept and not self.is_failing() and (complaint := self.unawaited.find_kept()):
+            raise complaint
+        return closing
 
     def continuation(self, arguments: pb.Payloads, digest: str, key: str | None = None) -> pb.Command:
         # A request to cancel does not pass to the next run.
         if self.is_cancel_requested:
             return command("cancel_workflow_execution")
-        step_count = sum(use.number for use in self.step_ids.last.values())
+        step_count = sum(self.places.counts.values())
         unread = self.signals.unread()
         header = self.header_for(f"next {step_count} {digest}", True)
         if unread:
@@ -328,7 +383,6 @@ class Run(RunState):
             return
         super().evict()
         # Without these cycles, most of the run is freed before the garbage collector looks.
-        self.step_ids.last.clear()
         self.open.clear()
         self.recorded.clear()
         if not self.tasks and hasattr(self, "main"):

@@ -14,7 +14,7 @@ from .internals import running_loop
 from .loop import Task, current_task, scopes
 from .objects.calls import prepare_call
 from .operations import Activity, Call, CompensatingCall, Compensation, Step, StepOptions
-from .options import step_id, step_name
+from .options import step_name, take_place
 from .run import Run
 
 _NESTING_REMEDY = (
@@ -41,11 +41,15 @@ def _takes_result(body: Callable[..., object]) -> bool:
     return True
 
 
+def is_within_saga(run: Run) -> bool:
+    return any(scope in run.sagas for scope in current_task(run).current_scopes())
+
+
 class SagaState:
     task: Task
     # It has begun by a plain `ctx.saga()` within an open saga.
     is_nesting_unclear = False
-    # The saga around a `ctx.saga()` of a run that is not strict. It gets no bound compensation.
+    # The saga around a `ctx.saga()` in a stored run that does not check blocks. It gets no bound compensation.
     presumed_parent: "SagaState | None" = None
     # It exists once the block has failed, and is done after the compensations.
     undoing: asyncio.Future[None] | None = None
@@ -97,7 +101,7 @@ class SagaState:
             for saga in self.lineage():
                 del saga.work[work]
 
-    def register(self, call: Call, options: StepOptions, chosen_name: str | None) -> None:
+    def register(self, call: Call, options: StepOptions, chosen_name: str | None, step_id: str | None) -> None:
         run, task = self.run, current_task(self.run)
         if self not in task.current_scopes() or self not in run.sagas:
             run.refuse(
@@ -106,7 +110,8 @@ class SagaState:
         name = chosen_name or step_name(run, call[0])
         if self.parent:
             self.admit(name)
-        compensation = Compensation(name, *step_id(run, f"undo {name}", chosen_name is not None), call, options, next(run.serials), self)
+        place = take_place(run, f"undo {name}", step_id, is_always_keyed=True)
+        compensation = Compensation(name, place, call, options, next(run.serials), self)
         self.compensations.append(compensation)
         task.undos.append(compensation)
 
@@ -121,15 +126,15 @@ class SagaState:
             run.refuse(_NESTING_REMEDY)
         self.compensations.append(CompensatingCall(next(run.serials), prepare_call(run, method, args, kwargs, True, "undo")))
 
-    def bind(self, step: Step, body: Callable[[Any], object], is_name_chosen: bool) -> None:
+    def bind(self, step: Step, body: Callable[[Any], object]) -> None:
         """Registers the option `undo` of a step. A single attempt or a fallback of the step does not suit its compensation."""
         run, name = self.run, f"undo {step.name}"
         if any(saga.is_nesting_unclear for saga in self.lineage()):
             run.refuse(_NESTING_REMEDY)
-        choice = run.function._app._on_max_attempts or "pause"
-        options = step.options._replace(attempts=StepOptions().attempts, on_max_attempts=choice)
-        step.options, step.is_bound = step.options._replace(on_max_attempts=step.options.on_max_attempts or choice), True
-        compensation = Compensation(name, *step_id(run, name, is_name_chosen), (body, (), {}), options, next(run.serials), self)
+        step.is_bound = step.is_in_saga = True
+        options = step.options._replace(attempts=None, on_max_attempts=None)
+        place = take_place(run, name, step.place.step_id, is_always_keyed=True)
+        compensation = Compensation(name, place, (body, (), {}), options, next(run.serials), self)
         compensation.undone, compensation.is_bound = step, True
         compensation.variables = step.variables
         if not _takes_result(body):
@@ -142,12 +147,17 @@ class SagaState:
     def begin(self, generator: FrameType | None) -> None:
         run = self.run
         run.check_access()
+        if run.has_timeout and run.rules.has_safe_ends and not (run.is_replaying or run.limits.compensates_timeouts):
+            run.refuse_by_limits(
+                "this server would end the run at its timeout without the compensations of this saga: upgrade the cluster, "
+                "or start the run without the option timeout, and put asyncio.timeout around the saga"
+            )
         self.task, self.outer, self.undoing = current_task(run), scopes.get(), None
         if self.parent:
             self.parent.admit("saga()")
         elif not self.is_detached:
-            self.is_nesting_unclear = any(scope in run.sagas for scope in self.task.current_scopes())
-            if self.is_nesting_unclear and run.rules.is_strict:
+            self.is_nesting_unclear = is_within_saga(run)
+            if self.is_nesting_unclear and run.rules.checks_blocks:
                 run.refuse(_NESTING_REMEDY)
             if self.outer and isinstance(self.outer[-1], SagaState):
                 self.presumed_parent = self.outer[-1]
@@ -160,7 +170,7 @@ class SagaState:
     async def end(self, error: BaseException | None) -> None:
         if self.run.is_evicted or isinstance(error, GeneratorExit) and running_loop() is not self.run:
             return
-        scopes.set(tuple(scope for scope in scopes.get() if scope is not self) if self.run.rules.is_strict else self.outer)
+        scopes.set(tuple(scope for scope in scopes.get() if scope is not self) if self.run.rules.checks_blocks else self.outer)
         current_task(self.run).undos = [one for one in current_task(self.run).undos if one not in self.compensations]
         try:
             if error is None:
@@ -211,9 +221,10 @@ class SagaState:
                 return None
             result = None if undone.stored_result is None else undone.read(undone.stored_result)
             compensation.call = compensation.call[0], (result,), {}
-        step = Step(self.run, compensation.id, compensation.name, compensation.call)
+        step = Step(self.run, compensation.place, compensation.name, compensation.call)
         step.options = compensation.options
-        step.has_key, step.compensation = compensation.has_key, compensation
+        step.compensation = compensation
+        step.is_in_saga = self.run.rules.has_safe_ends
         step.variables = compensation.variables
         return step
 

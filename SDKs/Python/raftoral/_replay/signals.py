@@ -1,6 +1,6 @@
 """The signals that a run has not taken yet, and those who wait for them.
 
-Format 2 records where the code has taken each signal. That tells a value which never fitted, and is set aside, from one which
+A marker records where the code has taken each signal. That tells a value which never fitted, and is set aside, from one which
 former code has read. It also shows when a change of code would give a signal to another wait.
 """
 
@@ -32,6 +32,7 @@ class _Record(NamedTuple):
 
 
 class Receiver(Future):
+    is_wait = True
     # Such as ` at shop.py:12`.
     line = ""
 
@@ -73,7 +74,7 @@ class Signals:
     def take(self, run: RunState, name: str, hint: Any) -> Any:
         """The value of the oldest signal that fits, or `NOTHING`."""
         queue, what = self.queues[name], f"the signal '{name}'"
-        if queue and run.rules.format == 1:
+        if queue and not run.rules.records_seen:
             try:
                 return run.rules.unpack(queue.popleft().packed, hint, what)
             except ValueError as error:
@@ -105,12 +106,12 @@ class Signals:
         if not (record := self.records.pop(signal.id, None)):
             self.unsent.append([position, name, signal.id])
             if run.is_replaying:
-                run.doubt(what, changed(max(signal.id, 1), f"{what}, which was left unread", "receives it in the past"))
+                run.doubt(changed(max(signal.id, 1), f"{what}, which was left unread", "receives it in the past"))
         elif record.position != position:
             error = changed(record.event_id, f"the receipt of {what}", "receives it at another point")
             if (position, name) in self.recorded_waits:
                 run.stall(error)
-            run.doubt(what, error)
+            run.doubt(error)
 
     def take_unsent(self) -> list[Any]:
         entries, self.unsent = self.unsent, []
@@ -120,4 +121,4 @@ class Signals:
         """Ends a replay."""
         for record in self.records.values():
             what = f"the signal '{record.name}'"
-            run.doubt(what, changed(record.event_id, f"the receipt of {what}", "does not receive it"))
+            run.doubt(changed(record.event_id, f"the receipt of {what}", "does not receive it"))

@@ -3,23 +3,23 @@
 import asyncio
 import uuid
 from collections.abc import Callable, Iterable
-from typing import Any, TypeVar, TypeVarTuple
+from typing import Any, NoReturn, TypeVar, TypeVarTuple
 
-from .._errors import Mismatch, log
+from .._errors import Mismatch
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.messages import command
 from .._wire.names import PIN_MARKER
 from .._wire.rules import FORMAT_1
+from .._wire.worker_limits import WorkerLimits
 from .definitions import Definition, Host
 from .loop import Future, RunLoop, Task, scopes
 from .room import Room
 
 # What `describe` shows of a wait. Temporal's server allows 400 bytes.
 SUMMARY_BYTE_COUNT_MAX = 300
-# The changes of code that a process logs. Each is logged once for its function.
-_LOGGED_COUNT_MAX = 1_000
-_logged: set[tuple[str, str]] = set()
+# The replay of an export has no server to ask.
+_ASSUMED_LIMITS = WorkerLimits(pauses_steps=True, compensates_timeouts=True, delays_children=True)
 R = TypeVar("R")
 Arguments = TypeVarTuple("Arguments")
 
@@ -61,7 +61,7 @@ class RunState(RunLoop):
     )  # fmt: skip
     function: Definition
     main: Task
-    # Its keys derive from this: the run that resets and repairs have started from, or what its parent or predecessor has chosen.
+    # Its keys derive from this: its seed, the run that resets have started from, or what its parent or predecessor has chosen.
     original_id: str
     queue: str
     # The progress, which the next run inherits.
@@ -139,20 +139,27 @@ class RunState(RunLoop):
         self.unsent.pop(operation.id, None)
         self.unwanted.pop(operation.id, None)
 
-    def doubt(self, subject: str, error: Mismatch) -> None:
-        """For a change that is right in some programs and wrong in others."""
-        if self.rules.is_strict:
+    @property
+    def limits(self) -> WorkerLimits:
+        return client.limits if (client := getattr(self.host, "client", None)) else _ASSUMED_LIMITS
+
+    def refuse_by_limits(self, message: str) -> NoReturn:
+        """An operator may have raised a limit, or upgraded the server, so the next attempt of the task knows more."""
+        if client := getattr(self.host, "client", None):
+            client.channel.spawn(client.learn_limits())
+        self.refuse(message)
+
+    def doubt(self, error: Mismatch) -> None:
+        """For a difference that some stored runs meet with unchanged code, such as a sleep of a random length."""
+        if self.rules.checks_changes:
             self.stall(error)
-        if (self.function.name, subject) not in _logged and len(_logged) < _LOGGED_COUNT_MAX and not self.is_evicted:
-            _logged.add((self.function.name, subject))
-            log.warning("the run %r continues, because it is not strict: %s", self.workflow_id, str(error).partition("] ")[2])
 
     def convert(self, conversion: Callable[[*Arguments], R], *args: *Arguments) -> R:
         """Reads or writes a value. Code that caught a failure of that would take a step that has acted for one that has not."""
         try:
             return conversion(*args)
         except Exception as error:
-            if self.rules.format > 1:
+            if self.rules.stalls_on_mistakes:
                 self.stall(error)
             raise
 

@@ -98,7 +98,7 @@ class Updates:
 
     async def call(self, update_id: str, input: pb.Input) -> pb.Payloads:
         run, handler = self.run, self.handlers[input.name]
-        if run.rules.format > 1:
+        if run.rules.passes_variables:
             for variable, value in handler.variables.items():
                 if variable is not scopes:
                     variable.set(value)

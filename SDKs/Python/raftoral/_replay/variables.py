@@ -3,7 +3,7 @@
 A function inherits those of its worker. Otherwise a library that sets its variable at the first use would do so in the function,
 and that default would hide the program's choice from the steps.
 
-The settings of arithmetic decide amounts, so only a strict run passes them on. Code changes them in place, so each gets a copy.
+Code changes the settings of arithmetic in place, so each function and attempt gets a copy.
 """
 
 from contextvars import Context
@@ -35,8 +35,8 @@ def snapshot(source: Context, has_arithmetic: bool = True) -> Context:
 
 
 def of_function(rules: Rules, served: Context) -> Context:
-    return Context() if rules.format == 1 else snapshot(served, rules.is_strict)
+    return snapshot(served, rules.passes_arithmetic) if rules.passes_variables else Context()
 
 
 def of_attempt(rules: Rules, served: Context, function: Context) -> Context:
-    return served.copy() if rules.format == 1 else _overlay(snapshot(served), function, rules.is_strict)
+    return _overlay(snapshot(served), function, rules.passes_arithmetic) if rules.passes_variables else served.copy()

@@ -27,7 +27,7 @@ def _signals(run: Run) -> list[str]:
 
 def wait_marker(run: Run) -> pb.Command | None:
     """Without an open operation, the history would not show what the run waits for."""
-    if run.open or run.rules.format == 1 or (text := shortened(", ".join(_signals(run)))) == run.shown_wait:
+    if run.open or not run.rules.records_seen or (text := shortened(", ".join(_signals(run)))) == run.shown_wait:
         return None
     run.shown_wait = text
     return marker(WAIT_MARKER, text)
@@ -49,7 +49,7 @@ def check_waits(run: Run) -> None:
     if run.was_woken_from_outside and not run.unsent:
         run.refuse(f"{WAKE_REMEDY}. It waits{main_line(run)}")
     can_wake = bool(run.open or run.updates.handlers or run.signals.awaited())
-    if can_wake and not run.rules.is_strict:
+    if can_wake and not run.rules.checks_usage:
         return
     for task in itertools.islice(run.tasks, SHOWN_COUNT_MAX):
         frames = list(internals.waiting_frames(task))

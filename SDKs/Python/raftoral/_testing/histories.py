@@ -54,17 +54,10 @@ def _check(host: _Host, history: pb.History, codec: Codec | None, store: Locatio
     # A call that has never had its key has run no code.
     if events[0].workflow_execution_started_event_attributes.workflow_type.name in host.app._objects and not grant_in(events):
         return
-    run: Run
-
-    def renew() -> Run:
-        nonlocal run
-        run = Run(host, events[0].workflow_execution_started_event_attributes.workflow_id)
-        run.is_copy = True
-        return run
-
-    run = renew()
+    run = Run(host, events[0].workflow_execution_started_event_attributes.workflow_id)
+    run.is_copy = True
     try:
-        feed(run, events, renew)
+        feed(run, events)
         if not run.closing_command():
             if events[-1].event_type in OWN_ENDS:
                 raise mismatch(run, len(events), "the end")

@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 from .._errors import Failed, Reported, Unfit, Unstorable, UsageError
 from . import schema as pb
 from . import values
-from .rules import FORMAT_1, FORMAT_2, Rules
+from .rules import FORMAT_1, LENIENT, Rules
 
 # The characters of a failure's message, and of its traceback. The rest is cut.
 FAILURE_TEXT_LENGTH_MAX = 8_000
@@ -37,7 +37,7 @@ def _text(value: object) -> str:
 
 
 def detail_room(rules: Rules, has_store: bool) -> int:
-    return STORED_DETAIL_BYTE_COUNT_MAX if has_store and rules.format > 1 else DETAIL_BYTE_COUNT_MAX
+    return STORED_DETAIL_BYTE_COUNT_MAX if has_store and rules.has_references else DETAIL_BYTE_COUNT_MAX
 
 
 def failure_of(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0, has_store: bool = False) -> pb.Failure:
@@ -59,7 +59,7 @@ def new_failure(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0, h
         items = error.details if isinstance(error.details, Iterable) else ()
         try:
             # To refuse a detail for a lost part would lose all of it.
-            details = (FORMAT_2 if rules.is_strict else rules).pack_all(items, "a detail of a failure")
+            details = (LENIENT if rules.refuses_losses else rules).pack_all(items, "a detail of a failure")
             values.check_size(details, "the list of details", detail_room(rules, has_store))
             failure.application_failure_info.details.CopyFrom(details)
         except UsageError as problem:

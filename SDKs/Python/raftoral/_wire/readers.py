@@ -13,9 +13,9 @@ from .._errors import CallError, UsageError
 from . import schema as pb
 from . import values
 from .codec import payloads_of
-from .names import FORMAT_HEADER, SDK_PREFIX, STREAM_SIGNAL
+from .formats import REFERENCES_HEADER, has_format_header, reads_references
+from .names import SDK_PREFIX, STREAM_SIGNAL
 from .pool import Method, Request, Response
-from .rules import FORMAT_2
 from .settings import Settings
 from .transfers import Transferred, Transfers
 
@@ -60,11 +60,11 @@ async def _by_history(channel: _Channel, run: pb.WorkflowExecution) -> _Reader:
         page = await channel.exchange(pb.GetWorkflowExecutionHistory, request)
         for event in page.history.events:
             started = event.workflow_execution_started_event_attributes
-            if FORMAT_HEADER in started.header.fields or list(payloads_of(started.input, [], "references")):
+            if has_format_header(started.header.fields) or list(payloads_of(started.input, [], "references")):
                 return "able"
             if event.event_type == pb.EVENT_TYPE_WORKFLOW_TASK_COMPLETED:
                 sdk = event.workflow_task_completed_event_attributes.sdk_metadata
-                return "able" if sdk.sdk_name.startswith(SDK_PREFIX) and FORMAT_2.format in sdk.lang_used_flags else "unable"
+                return "able" if sdk.sdk_name.startswith(SDK_PREFIX) and reads_references(sdk.lang_used_flags) else "unable"
         if not page.next_page_token:
             return "undecided"
         request.next_page_token = page.next_page_token
@@ -106,7 +106,7 @@ async def offload_readable(
                 await asyncio.sleep(_POLL_SECONDS)
             if reader == "able" or reader == "absent" and not fits:
                 if isinstance(message, pb.SignalWithStartWorkflowExecutionRequest):
-                    values.put(None, message.header.fields[FORMAT_HEADER])
+                    values.put(None, message.header.fields[REFERENCES_HEADER])
                 continue
             # A codec may compress it.
             if size > transfers.payload_byte_count_max and not transfers.codec:

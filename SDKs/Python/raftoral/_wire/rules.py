@@ -1,16 +1,16 @@
 """How a run or a client writes and reads the user's values. `what` names a value in messages."""
 
 import contextlib
-import functools
 import hashlib
 import json
 import types
 from collections.abc import Sequence
 from typing import Any, Protocol
 
-from .._errors import LOGGED_ONCE, Unfit, Unstorable, UsageError, log
+from .._errors import Unfit, Unstorable, UsageError
 from . import schema as pb
 from . import values
+from .formats import NEWEST_FORMAT, Format
 from .names import NOTES_KEY, SEALED_NOTES_KEY
 from .sets import HAS_FIXED_SEED, with_sorted_sets
 from .stored import notes
@@ -25,9 +25,6 @@ from .values import Parameters
 
 # The hint of a value whose reader names the type.
 UNKNOWN: Any = object()
-# The different losses that one process logs. It is silent about further ones.
-LOGGED_LOSS_COUNT_MAX = 1_000
-_logged: set[tuple[object, ...]] = set()
 
 
 class Pins(Protocol):
@@ -37,13 +34,6 @@ class Pins(Protocol):
     def is_replaying(self) -> bool: ...
     def pinned(self, key: str, /) -> pb.Payload | None: ...
     def pin(self, key: str, payload: pb.Payload, /) -> None: ...
-
-
-def _log_once(what: str, problem: Problem) -> None:
-    key = (what.partition("#")[0], problem.reason, *(step for step in problem.path if isinstance(step, str)))
-    if key not in _logged and len(_logged) < LOGGED_LOSS_COUNT_MAX:
-        _logged.add(key)
-        log.warning("%s does not come back as it was stored: %s. A strict app refuses this", what, problem, extra=LOGGED_ONCE)
 
 
 def _recorded(pins: Pins | None, key: str) -> dict[str, Any] | None:
@@ -81,13 +71,10 @@ def _check_answer(value: object, source: Any, what: str) -> None:
         raise Unfit(f"{what} does not fit its type hint: the step was completed with {type(value).__name__}, but returns {hint}")
 
 
-class Rules:
-    def __init__(self, format: int, is_strict: bool) -> None:
-        self.format, self.is_strict = format, is_strict
-
+class Rules(Format):
     def result_hint(self, function: Any, args: Sequence[Any] = (), kwargs: dict[str, Any] | None = None) -> Any:
         """Raises `UsageError` if no result of this call could be read."""
-        if self.format == 1:
+        if not self.has_notes:
             return values.result_hint(function)
         if type(function) is types.FunctionType and not hasattr(function, "__wrapped__"):
             hint = annotations(function).get("return", Any)
@@ -100,19 +87,17 @@ class Rules:
     def put(self, value: object, payload: pb.Payload, hint: Any, what: str) -> bytes:
         """Returns the notes that it has stored with the value. Raises `Unstorable`."""
         is_atom = type(value) in ATOMS and (hint is type(value) or hint is Any or hint is UNKNOWN)
-        if is_atom or value is None or self.format == 1 or isinstance(value, bytes):
+        if is_atom or value is None or not self.has_notes or isinstance(value, bytes):
             values.put(value, payload)
             return b""
         declared = None if hint is UNKNOWN else ANY if hint is None or hint is type(None) else hint_of(hint)
         try:
-            stored = notes.write(value, declared, self.is_strict)
+            stored = notes.write(value, declared, self.refuses_losses)
         except Problem as problem:
             remedy = problem.remedy if isinstance(problem, TooDeep) else values.JSON_REMEDY
             raise Unstorable(f"{what} cannot be stored: {problem}. {remedy}") from None
-        if stored.loss and self.is_strict:
+        if stored.loss and self.refuses_losses:
             raise Unstorable(f"{what} cannot be stored in a strict app: {stored.loss}. {stored.loss.remedy}")
-        if stored.loss:
-            _log_once(what, stored.loss)
         values.put_json(stored.data, payload)
         if stored.notes:
             payload.metadata[NOTES_KEY] = stored.notes
@@ -162,9 +147,9 @@ class Rules:
         With `is_own`, the hint is the one with which the value was written, unless the code has changed.
         """
         metadata = payload.metadata
-        if self.format == 1 and NOTES_KEY in metadata and notes.exceeds_format_1(metadata[NOTES_KEY]):
-            return FORMAT_2.take(payload, hint, what)
-        if self.format == 1 or not metadata.get("encoding", b"").startswith(b"json/"):
+        if not self.has_notes and NOTES_KEY in metadata and notes.exceeds_format_1(metadata[NOTES_KEY]):
+            return LENIENT.take(payload, hint, what)
+        if not self.has_notes or not metadata.get("encoding", b"").startswith(b"json/"):
             if is_step and values.ANSWER_NOTE in metadata.get(NOTES_KEY, b""):
                 _check_answer(values.take(payload), hint, what)
             return values.take(payload, hint)
@@ -180,24 +165,24 @@ class Rules:
                     return value
             declared = _readable(hint, what)
             try:
-                value, reader = notes.read(payload.data, noted, declared, self.is_strict, is_own)
+                value, reader = notes.read(payload.data, noted, declared, self.refuses_losses, is_own)
             except Problem:
                 copy = (_recorded(pins, key) or {}).get("accepted")
-                accepted = declared.may_expire and notes.read_accepted(payload.data, noted, declared, self.is_strict, copy, is_step)
+                accepted = declared.may_expire and notes.read_accepted(payload.data, noted, declared, self.refuses_losses, copy, is_step)
                 if not accepted:
                     raise
                 value, reader = accepted
             for doubt in reader.doubts:
-                self._doubt(what, doubt)
+                self._doubt(doubt)
             if is_own and reader.was_exact and reader.conversion_count:
-                self._doubt(what, Problem(f"was stored with other types than {declared} has now; keep the former ones"))
+                self._doubt(Problem(f"was stored with other types than {declared} has now; keep the former ones"))
             has_copy = is_step and (reader.was_exact or "accepted" in reader.notes)
             needs_copy = bool(reader.conversion_count or reader.has_validated) and not has_copy and declared.may_expire
-            has_names = declared.records or declared.has_labels or self.is_strict and declared.reorders_keys
+            has_names = declared.records or declared.has_labels or self.refuses_losses and declared.reorders_keys
             if needs_copy or (reader.conversion_count or reader.incomplete) and has_names:
-                pin = Pin(_recorded(pins, key), reader, functools.partial(self._doubt, what))
+                pin = Pin(_recorded(pins, key), reader, self._doubt)
                 if needs_copy and pins and pin.is_first:
-                    pin.accepted = copy_of(value, payload.data, declared, self.is_strict)
+                    pin.accepted = copy_of(value, payload.data, declared, self.refuses_losses)
                 self._settle(value, json.loads(payload.data), declared, pin, pins, key)
             return value
         except ValidatorBug as problem:
@@ -206,7 +191,7 @@ class Rules:
             raise Unfit(f"{what} does not fit its type hint: {problem}") from None
 
     def _settle(self, value: Any, data: Any, hint: Hint, pin: Pin, pins: Pins | None, key: str) -> None:
-        if self.is_strict and hint.has_labels:
+        if self.refuses_losses and hint.has_labels:
             pin.check_meanings(value)
         records = [found for found in records_in(value, data, hint) if pin.concerns(found.value)]
         pin.check_gains(records)
@@ -214,15 +199,14 @@ class Rules:
             pin.check(found)
             if pins:
                 pin.settle(found)
-        if pins and self.is_strict:
+        if pins and self.refuses_losses:
             pin.check_removals(value, data)
         if pins and (content := pin.content()):
             pins.pin(key, values.pack(content).payloads[0])
 
-    def _doubt(self, what: str, problem: Problem) -> None:
-        if self.is_strict:
+    def _doubt(self, problem: Problem) -> None:
+        if self.refuses_losses:
             raise problem
-        _log_once(what, problem)
 
     def unpack(self, packed: pb.Payloads, hint: Any, what: str, pins: Pins | None = None, key: str = "") -> Any:
         payloads = packed.payloads
@@ -265,7 +249,15 @@ class Rules:
         return read[:count], dict(zip(names, read[count:], strict=True))
 
 
-FORMAT_1, FORMAT_2, STRICT = Rules(1, False), Rules(2, False), Rules(2, True)
+FORMAT_1, FORMAT_2, FORMAT_2_STRICT = Rules(1, False), Rules(2, False), Rules(2, True)
+LENIENT, STRICT = Rules(NEWEST_FORMAT, False), Rules(NEWEST_FORMAT, True)
+_BY_FLAGS = {(): FORMAT_1} | {rules.flags: rules for rules in (FORMAT_1, FORMAT_2, FORMAT_2_STRICT, LENIENT, STRICT)}
+
+
+def recorded_rules(flags: Sequence[int]) -> Rules:
+    if (rules := _BY_FLAGS.get(tuple(sorted(flags)))) is None:
+        raise UsageError("a newer SDK has written this history: upgrade the package raftoral")
+    return rules
 
 
 def has_notes(packed: pb.Payloads) -> bool:

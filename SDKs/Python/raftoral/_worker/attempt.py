@@ -8,6 +8,11 @@ from .._errors import UsageError
 from .._replay.operations import Step
 from .._wire import schema as pb
 
+_OWN_KEY_REMEDY = (
+    "To continue this run, deploy a body that uses a key of its own and run 'raftoral step retry', "
+    "or see to the effect yourself and run 'raftoral step complete'"
+)
+
 
 class _Execution(Protocol):
     step: Step
@@ -27,23 +32,25 @@ class Attempt:
         self._execution = execution
 
     def _key(self, step: Step) -> str:
-        if not step.has_key:
+        if (key := step.key) is None:
             self._lack_key(
-                f"{step.id} has no safe key, because its number may depend on which of several results came first: "
-                f"name each such step, even if only one branch takes it, "
-                f"as in {'undo' if step.compensation else 'ctx'}.options(name=f'{step.name}-{{item.id}}'). "
-                "If an update handler has created its task, await that at once, as by gather, or create it in the function"
+                f"{step.id} has no key, because only the first step of a name has one without an id",
+                f"Say what each such step acts on, as in ctx.options(id=item.id).step({step.name}, ...), "
+                "deploy that, and run 'raftoral step retry'",
             )
-        return step.run.key(step.id)
+        return key
 
-    def _lack_key(self, message: str) -> NoReturn:
+    def _lack_key(self, problem: str, remedy: str = _OWN_KEY_REMEDY) -> NoReturn:
         """A bug must neither start a compensation nor skip one. So the step pauses, even if it catches the error."""
-        self._execution.unknown_key = error = UsageError(message)
+        self._execution.unknown_key = error = UsageError(f"{problem}. {remedy}")
         raise error
 
     @property
     def key(self) -> str:
-        """The idempotency key. It is the same for all attempts of the step, also after a repair."""
+        """The idempotency key. It is the same for all attempts of the step, also after a repair.
+
+        A step has it if it has the option `id`, or is the first of its name. Another step that reads it pauses.
+        """
         return self._key(self._execution.step)
 
     @property

@@ -27,10 +27,6 @@ _REASONS = {
     "shutdown": "the worker has shut down",
     "late": "the worker could not begin the attempt in time",
 }
-_KEY_REMEDY = (
-    "To continue this run, deploy a body that uses a key of its own and run 'raftoral step retry', "
-    "or see to the effect yourself and run 'raftoral step complete'. Guard a new name with ctx.patched"
-)
 _STATE_REMEDY = (
     "a step or a query has changed ctx.state, which no replay repeats: "
     "deploy a step that returns the value for the method to store, and run 'raftoral step retry'"
@@ -145,7 +141,7 @@ class Execution:
         self.has_returned = True
         if self.unknown_key:
             self.news = "failure"
-            return reports.pause("UnknownKey", f"{self.unknown_key}. {_KEY_REMEDY}")
+            return reports.pause("UnknownKey", str(self.unknown_key))
         if self.step.run.has_foreign_change():
             self.news = "failure"
             return reports.pause("ChangedState", _STATE_REMEDY)
@@ -240,7 +236,7 @@ class Execution:
         if reason == "shutdown":
             self.limit_upload()
         # A cancelled or bound body may still act, so a compensation has to wait for its end or for its lease.
-        if reason == "shutdown" and self.is_in_body and not self.step.is_bound and self.abortion != "cancelled":
+        if reason == "shutdown" and self.is_in_body and not self.step.is_in_saga and self.abortion != "cancelled":
             self.abandon_at = min(self.abandon_at, self.loop.time() + ABORT_SECONDS)
         if self.abortion:
             return
@@ -281,7 +277,7 @@ class Execution:
         if self.has_own_timeout:
             if self.began is not None and now - self.began > timeout:
                 self.abort("timeout")
-                if not self.step.is_bound:
+                if not self.step.is_in_saga:
                     self.report(self.aborted("timeout"))
         elif waited > timeout + 0.1:
             self.abort("timeout")

@@ -82,7 +82,7 @@ class _Overdue(UsageError):
 
 def _has_store(client: Client, step: Step) -> bool:
     """A run of format 1 keeps the cluster's limit, and has no references."""
-    return client.settings.store is not None and step.run.rules.format > 1
+    return client.settings.store is not None and step.run.rules.has_references
 
 
 async def _upload(client: Client, report: Report, is_overdue: Callable[[], bool]) -> None:

@@ -97,7 +97,7 @@ class Runs:
             del self.wakeups[next(iter(self.wakeups))]
         assert run.mistake
         self.worker.report(run.workflow_id, run.mistake)
-        if run.rules.format > 1 and run.wakeup_count < WAKEUP_COUNT_MAX:
+        if run.rules.records_seen and run.wakeup_count < WAKEUP_COUNT_MAX:
             request = pb.SignalWorkflowExecutionRequest(
                 workflow_execution={"workflow_id": run.workflow_id, "run_id": run_id}, signal_name=WAKE_SIGNAL,
                 identity=self.worker.client.identity, request_id=str(uuid.uuid4()), input=values.pack(wakeup),
@@ -181,19 +181,12 @@ class Runs:
             return events
 
         def loaded(events: list[pb.HistoryEvent], error: BaseException | None) -> None:
-            copy: Run
-
-            def renew() -> Run:
-                nonlocal copy
-                copy = Run(self.worker, workflow_id)
-                copy.is_copy = True
-                copy.has_store = self.worker.client.settings.store is not None
-                return copy
-
-            copy = renew()
+            copy = Run(self.worker, workflow_id)
+            copy.is_copy = True
+            copy.has_store = self.worker.client.settings.store is not None
             try:
                 if not error:
-                    feed(copy, events, renew)
+                    feed(copy, events)
                     copy.room.learn(byte_count, is_exact=True)
             except KeyboardInterrupt:
                 raise
@@ -225,7 +218,7 @@ class Runs:
 
         def replayed(run: Run, error: BaseException | None) -> None:
             # The closure of code that does not fit may hold another value than the run has seen.
-            if error and run.rules.format > 1:
+            if error and run.rules.checks_replay:
                 return then(error)
             then(
                 search(run)

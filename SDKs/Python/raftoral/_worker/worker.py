@@ -14,12 +14,11 @@ from .._client.loops import are_threads_greenlets
 from .._client.schedules import Declarations
 from .._errors import UsageError, log
 from .._replay.definitions import ClassDefinition, Definition
-from .._replay.formats import FORMAT
 from .._replay.run import Run
 from .._replay.variables import snapshot
 from .._wire import schema as pb
+from .._wire.formats import WORKER_KEY_SUFFIX
 from .._wire.messages import Duration, seconds
-from .._wire.names import SDK_PREFIX
 from .._wire.settings import ConnectOptions
 from . import forks
 from .attempt import Middleware
@@ -37,8 +36,6 @@ TICK_SECONDS = 0.1
 LIMITS_SECONDS = 30
 # How long a start waits for its schedules: before it polls, so that a refused app usually takes no work, and then while it serves.
 _DECLARE_SECONDS_BEFORE, _DECLARE_SECONDS_AFTER = 0.5, 4.5
-# The server gives the tasks of a run only to workers whose key ends with its history format, or a newer one.
-_FORMAT_SUFFIX = f"/{SDK_PREFIX}{FORMAT}"
 
 
 class ServeOptions(ConnectOptions, total=False):
@@ -99,7 +96,7 @@ class Worker:
         self.lease, self.grace = app._lease, seconds(options.get("grace", 20))
         self.variables = snapshot(self.channel.context)
         instance = uuid.uuid4()
-        self.key, self.is_stopping = f"{instance}{_FORMAT_SUFFIX}", False
+        self.key, self.is_stopping = f"{instance}{WORKER_KEY_SUFFIX}", False
         if isinstance(given := options.get("queues"), str):
             raise ValueError(f"the option `queues` is a string: pass a list of names, such as [{given!r}]")  # noqa: TRY004
         if (slots := options.get("slots", 1)) < 1:

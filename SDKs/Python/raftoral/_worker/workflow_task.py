@@ -5,7 +5,6 @@ import functools
 import time
 
 from .._errors import CallError, Mismatch
-from .._replay.formats import flags_of
 from .._replay.history import feed
 from .._replay.run import Run
 from .._replay.waits import STACK_QUERY, stack_trace
@@ -29,7 +28,7 @@ _TOKEN = Completion.DESCRIPTOR.fields_by_name["task_token"].number
 
 @functools.cache
 def _first_fields(rules: Rules) -> bytes:
-    return Completion(sdk_metadata={"sdk_name": "raftoral-python", "lang_used_flags": flags_of(rules)}).SerializeToString()
+    return Completion(sdk_metadata={"sdk_name": "raftoral-python", "lang_used_flags": rules.flags}).SerializeToString()
 
 
 def query_result(run: Run, query: pb.WorkflowQuery, error: BaseException | None = None) -> pb.WorkflowQueryResult:
@@ -88,8 +87,7 @@ class WorkflowTask(Decisions):
             if len(events) != self.started_id - first_id + 1 or events[-1].event_id != self.started_id:
                 raise RuntimeError("the history has a gap, as it can after a restore; the next attempt reads it again")
             self.entry.byte_count = events[-1].workflow_task_started_event_attributes.history_size_bytes
-            feed(run, events, self.renew)
-            run = self.entry.run
+            feed(run, events)
             run.room.learn(self.entry.byte_count, is_exact=not run.has_recorded_work())
             completion = self.completion(run)
         except KeyboardInterrupt:
@@ -109,10 +107,6 @@ class WorkflowTask(Decisions):
             self.runs.after(self.prepare(completion), self.send)
         else:
             self.send(completion, None)
-
-    def renew(self) -> Run:
-        self.entry.run = self.runs.new_run(self.task.workflow_execution)
-        return self.entry.run
 
     def completion(self, run: Run) -> Completion | bytes:
         task, updates = self.task, run.used_updates
@@ -148,8 +142,7 @@ class WorkflowTask(Decisions):
         if self.bound:
             await self.worker.client.require_pauses(f"the step {self.bound.id}", self.worker.lease, True)
         run = self.entry.run
-        # A run of format 1 keeps the cluster's limit, and has no references.
-        if run.has_store and run.rules.format > 1:
+        if run.has_store and run.rules.has_references:
             await self.runs.large.offload(run.workflow_id, completion, run.parent, moves_all)
         return await self.encode(completion) if self.worker.client.settings.codec or run.has_store else completion
 

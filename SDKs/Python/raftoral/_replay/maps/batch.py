@@ -83,7 +83,7 @@ class BatchFunction:
     name = MAP_NAME
     _is_remote = False
     _parameters = values.Parameters(_run_batch, skipped=1)
-    _app = SimpleNamespace(_is_strict=False)
+    _app = SimpleNamespace(_is_strict=True)
 
     def __init__(self) -> None:
         self._body: Callable[..., Any] = _run_batch

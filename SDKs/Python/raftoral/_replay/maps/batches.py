@@ -12,7 +12,7 @@ from ..._wire.messages import duration
 from ..._wire.names import MAP_NAME
 from ..run import Run
 from .messages import MAP_FORMAT, Start, bundle, fitting_count, unbundle
-from .plan import Plan, limits_of, relearn_limits
+from .plan import Plan
 from .window import Member, Window
 
 # No batch begins whose results would fill a history beyond this part of its bytes.
@@ -111,9 +111,8 @@ class Batches(Window):
     def check_room(self) -> None:
         expected_byte_count = 0 if self.run.has_store else self.largest_byte_count * len(self.batches)
         share = _SHARE_WITH_STORE_MAX if self.run.has_store else HISTORY_SHARE_MAX
-        if self.run.room.byte_count + expected_byte_count > share * limits_of(self.run).history_bytes:
-            relearn_limits(self.run)
-            self.run.refuse(
+        if self.run.room.byte_count + expected_byte_count > share * self.run.limits.history_bytes:
+            self.run.refuse_by_limits(
                 f"the run waits, because its history ({self.run.room.byte_count} bytes) is too close to the size limit for more "
                 f"results of {self.id}: raise the limit with 'raftoral namespace update --max-history-bytes', "
                 "or set the option `store` for large values in all workers and clients"

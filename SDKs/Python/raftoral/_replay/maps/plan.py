@@ -11,9 +11,8 @@ from ..._errors import Mismatch
 from ..._wire import values
 from ..._wire.flow_keys import key_attribute
 from ..._wire.messages import duration
-from ..._wire.rules import FORMAT_2
+from ..._wire.rules import LENIENT
 from ..._wire.sets import canonical
-from ..._wire.worker_limits import WorkerLimits
 from ..calls import child_key
 from ..definitions import Definition
 from ..run import Run
@@ -35,7 +34,6 @@ _REMOTE_SHARE_MAX = 0.8
 BUNDLE_BYTE_COUNT_MAX = 512 << 10
 # A batch begins no further item once its results have this size.
 RESULT_BYTE_COUNT_MAX = 4 << 20
-_USUAL_LIMITS = WorkerLimits()
 
 
 @dataclasses.dataclass
@@ -49,22 +47,12 @@ class Plan:
     record: dict[str, Any]
 
 
-def limits_of(run: Run) -> WorkerLimits:
-    """The replay of an export has no client."""
-    return client.limits if (client := getattr(run.host, "client", None)) else _USUAL_LIMITS
-
-
-def relearn_limits(run: Run) -> None:
-    if client := getattr(run.host, "client", None):
-        client.channel.spawn(client.learn_limits())
-
-
 def _check(run: Run, function: Definition, items: object, limit: object) -> None:
     if not hasattr(function, "_start_fields"):
         run.refuse("ctx.map runs a durable function for each item: declare one with @app.function, and call ctx.step there")
     if function._callee:
         run.refuse("ctx.map cannot run a method: map a function that calls it with ctx.child")
-    if unfit := function._options.keys() & {"id", "reuse", "delay", "signal"}:
+    if unfit := function._options.keys() & {"id", "reuse", "delay", "signal", "signal_id"}:
         run.refuse(f"the function of a map cannot have the option {min(unfit)}: remove it")
     if type(limit) is not int or not 1 <= limit <= LIMIT_MAX:
         run.refuse(f"the limit of a map is {limit!r}, and must be a whole number from 1 to {LIMIT_MAX}")
@@ -73,7 +61,7 @@ def _check(run: Run, function: Definition, items: object, limit: object) -> None
     if is_recursive and any(setting.function == function.name for setting in function._app._limits.settings):
         run.refuse(f"{function.name} has a limit, so its items could wait for its own slot: map another function, or use ctx.child")
     # Another SDK does not hold its results back.
-    remote_limit_max = max(int(_REMOTE_SHARE_MAX * limits_of(run).history_bytes / limits_of(run).payload_bytes), 1)
+    remote_limit_max = max(int(_REMOTE_SHARE_MAX * run.limits.history_bytes / run.limits.payload_bytes), 1)
     if function._is_remote and limit > remote_limit_max and not run.is_replaying:
         run.refuse(
             f"{function.name} is remote, so over {remote_limit_max} results at a time could overrun a history: "
@@ -95,7 +83,7 @@ def plan_map(run: Run, function: Definition, items: Iterable[object], limit: int
     )  # fmt: skip
     plan = Plan(map_id, template.SerializeToString(), [], [], {})
     # A reset can change a run's format, but must not change its keys.
-    rules = run.rules if run.rules.format > 1 else FORMAT_2
+    rules = run.rules if run.rules.has_notes else LENIENT
     occurrences, whole = run.maps.occurrences, hashlib.sha256()
     for index, item in enumerate(listed):
         packed = run.stored(rules.pack_arguments, function._parameters, (item,), {}, what=f"the item of {name}#{index}")
@@ -129,9 +117,9 @@ def _record(run: Run, map_id: str, count: int, digest: str, limit: int) -> dict[
             )
             run.stall(Mismatch(message))
         return record
-    if run.is_replaying and run.rules.is_strict:
+    if run.is_replaying and run.rules.checks_changes:
         run.refuse(f"the run has passed {map_id} without it: restore the former code, or guard the change with ctx.patched")
-    limits = limits_of(run)
+    limits = run.limits
     size_max = min(limits.history_events // _EVENTS_OF_ITEM, limits.history_bytes // HISTORY_BYTES_OF_ITEM)
     size = min(max(BATCH_ITEM_COUNT_MIN, math.ceil(count / _BATCH_COUNT)), max(size_max, 1))
     record = {

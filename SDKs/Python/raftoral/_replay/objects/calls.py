@@ -9,7 +9,7 @@ from ..._wire import schema as pb
 from ..._wire import values
 from ..._wire.failures import ending, error_of
 from ..._wire.messages import command, duration
-from ..._wire.names import DELAY_HEADER, KEYS_HEADER, SAGA_HEADER
+from ..._wire.names import KEYS_HEADER, METHOD_HEADER, SAGA_HEADER
 from ..._wire.object_ids import Callee
 from ..._wire.rules import STRICT
 from ..definitions import Definition
@@ -25,7 +25,7 @@ class ObjectCall(Child):
     """If it succeeds although it was cancelled, its caller gets the result, and the cancellation at its next wait."""
 
     run: Run
-    refusal_remedy = "check the quotas of the namespace, and that no ordinary workflow has this id"
+    refusal_remedy = "check that no call with another method or input, and no ordinary workflow, has this id, and the quotas of the namespace"
     checks_own_record = True
     outlasts_cancellation = True
     # A scope of anyio repeats its cancellation by itself.
@@ -79,6 +79,19 @@ class ObjectCall(Child):
             task.tell_awaited(self.levels[task], False)
 
 
+def _check_id(run: Run, call_id: str, kind: str, title: str, given: str) -> None:
+    """A node cannot compare the inputs that a codec has encoded."""
+    first_kind, *first = run.chosen_calls.setdefault(call_id, (kind, title, given))
+    if first_kind != kind:
+        run.refuse(f"a call and a compensation both have the id '{call_id}', so the later one would never act: give undo_call another id, or none")
+    if run.rules.compares_calls and first != [title, given]:
+        reason = f"this run has given the id '{call_id}' to a call with another method or input: give each call an id of its own"
+        # An error would fail the saga without undoing the work before this compensation.
+        if kind == "undo":
+            run.refuse(reason)
+        raise error_of(RunFailed, call_id, ending("NotStarted", reason))
+
+
 def prepare_call(
     run: Run, method: Definition, args: tuple[Any, ...], kwargs: dict[str, Any], is_awaited: bool, kind: str = "child"
 ) -> Callable[[], ObjectCall]:
@@ -90,21 +103,17 @@ def prepare_call(
     if is_awaited and callee.object_id in run.held_objects:
         reason = f"this run, or one that waits for it, holds '{callee.object_id}': use ctx.start_child, or call a plain function"
         raise error_of(RunFailed, title, ending("Deadlock", reason))
-    if "id" in options and run.call_kinds.setdefault(options["id"], kind) != kind:
-        run.refuse(
-            f"a call and a compensation both have the id '{options['id']}', so the later one would never act: "
-            "give undo_call another id, or none"
-        )
     try:
         packed = STRICT.pack_arguments(method._parameters, args, kwargs, what := f"the input of {title}")
         run.host.check_payload(whole := callee.input(packed), what)
     except Exception as error:  # noqa: BLE001
         run.stall(error)
-    source = f"keys {name} {options.get('id', '')} {identity(method._parameters, args, kwargs, packed)}"
-    header = run.header_for(keys_name := run.next_id(source), True, is_awaited)
-    if "delay" in options:
-        span = duration(options["delay"])
-        values.put(span["seconds"] * 1_000 + span["nanos"] // 1_000_000, header.fields[DELAY_HEADER])
+    given = identity(method._parameters, args, kwargs, packed)
+    if "id" in options:
+        _check_id(run, options["id"], kind, title, given)
+    keys_name = run.next_id(f"keys {name} {options.get('id', '')} {given}")
+    header = run.header_for(keys_name, True, is_awaited, options.get("delay"))
+    values.put(callee.method, header.fields[METHOD_HEADER])
     if run.sagas:
         values.put(run.first_run_id, header.fields[SAGA_HEADER])
     operation_id = well_formed(run.next_id(name))

@@ -1,0 +1,85 @@
+"""The table of history formats. A run's first completed workflow task records its format as flags, and the run keeps those rules.
+
+Release 0.5 has written format 1, and release 0.6 format 2. No other module asks for a format's number.
+"""
+
+from collections.abc import Iterable
+
+from .names import FORMAT_HEADER_PREFIX, SDK_PREFIX
+
+NEWEST_FORMAT = 3
+# Keeps the first task of a run from the workers of older SDKs.
+FORMAT_HEADER = f"{FORMAT_HEADER_PREFIX}{NEWEST_FORMAT}"
+# The header of the oldest format that reads references. Schedules have it, so that they outlast a rollback.
+REFERENCES_HEADER = f"{FORMAT_HEADER_PREFIX}2"
+# The server gives the tasks of a run only to workers whose key ends with its format, or a newer one.
+WORKER_KEY_SUFFIX = f"/{SDK_PREFIX}{NEWEST_FORMAT}"
+_STRICT_FLAG = 1_000
+
+
+def has_format_header(names: Iterable[str]) -> bool:
+    """Whether a start is for workers of format 2 or later."""
+    return any(name.startswith(FORMAT_HEADER_PREFIX) for name in names)
+
+
+def reads_references(flags: Iterable[int]) -> bool:
+    """For the flags of another run, whose format may be newer than this SDK."""
+    return any(2 <= flag < _STRICT_FLAG for flag in flags)
+
+
+class Format:
+    def __init__(self, number: int, is_strict: bool) -> None:
+        self.flags: tuple[int, ...] = (number, _STRICT_FLAG) if is_strict else (number,)
+
+        since_2 = number >= 2
+        # Values have notes with what JSON loses, and failures name their classes.
+        self.has_notes = since_2
+        # Large values may move to a store.
+        self.has_references = since_2
+        # Markers record draws, taken signals and waits, and a worker may send the wake signal.
+        self.records_seen = since_2
+        # A replay also compares what the ids of operations do not show. No attempt uses the closures of one that has failed.
+        self.checks_replay = since_2
+        # Timers are counted by their purposes, and have summaries.
+        self.names_timers = since_2
+        # The worker reports the timeout of every attempt.
+        self.has_own_timeouts = since_2
+        # A value that cannot be written or read stalls the run, and so does a step that had to pause at once.
+        self.stalls_on_mistakes = since_2
+        # Context variables pass from the worker to the function, and from there to its steps and handlers.
+        self.passes_variables = since_2
+        # The cleanup of an abandoned async generator runs, and may begin steps.
+        self.closes_generators = since_2
+        self.runs_agents = since_2
+
+        # The code gets the error of a result that has never fitted its type hint.
+        self.raises_unfit_results = number == 2 and not is_strict
+
+        is_checked = number >= 3 or is_strict
+        # A removed patch, a moved signal, a timer of another length and a surplus command stall the run.
+        self.checks_changes = is_checked
+        # A saga or a task group knows its own tasks, and stalls the run if that is unclear.
+        self.checks_blocks = is_checked
+        # A wait for a shared lock, a reserved search attribute and an unreadable result hint stall the run.
+        self.checks_usage = is_checked
+        # The settings of `decimal` and `gmpy2` pass with the other context variables.
+        self.passes_arithmetic = is_checked
+
+        since_3 = number >= 3
+        # Steps may have ids. Without this, all steps have keys by position.
+        self.has_step_ids = since_3
+        # The keys of a plain start derive from the namespace's seed.
+        self.has_seeds = since_3
+        # A return waits for open steps, compensations wait for running bodies, and only a termination skips compensations.
+        self.has_safe_ends = since_3
+        # One id stands for one call of an object.
+        self.compares_calls = since_3
+        # The digest of a step's arguments ignores the order of keys, and defaults that nothing has set.
+        self.has_lenient_digests = since_3
+        # In development, clocks, random values, I/O and changed arguments stall the run.
+        self.checks_mistakes = since_3
+
+        # These are all that the option `strict` decides: values that lose a part, and repeated steps without ids.
+        self.refuses_losses = is_strict
+        self.compares_arguments = is_strict
+        self.needs_step_ids = is_strict and since_3

@@ -1,5 +1,6 @@
 // Random trees of sagas and races give the same ledger through limiters that swap async contexts as through others, or stall.
-// Usage: blocks.js '{"first": 0, "count": 1}'. It prints its counts and the faults.
+// Usage: blocks.js '{"first": 0, "count": 1}'. It prints its counts and the faults. With the option "released", the folder of
+// an older SDK, it instead checks that runs of that SDK give the same ledger if today's takes some of their tasks.
 
 const { App, Cancelled, Failed } = require("raftoral");
 const { Dice } = require("./dice");
@@ -16,22 +17,21 @@ function newNode(dice, depth) {
   return { kind, name, isLimited, forgets, parts: depth ? dice.several(3, () => newNode(dice, dice.below(depth))) : [] };
 }
 
-/** `notes` gets the races around each step, and the clean-ups that are due. Older SDKs are to fail by their results. */
+/** `notes` gets the races around each step, and the clean-ups that are due. */
 async function program(root, nodes, style, notes) {
   const limiters = [0, 1, 2, 3].map(() => limiter(style !== "swapping"));
-  const within = (place, own, more) => ({ ...place, ctx: own?.step ? own : place.ctx, outer: place.ctx, ...more });
+  const within = (place, own, more) => ({ ...place, ctx: own, outer: place.ctx, ...more });
   const all = (parts, place) => Promise.all(parts.map((part) => visit(part, place)));
   const calls = {
     step({ name, forgets }, { ctx, outer, undo, races }) {
       notes.races.set(name, races);
-      if (!ctx.undo) return ctx.step(name, () => {});
       return (forgets && style === "forgetful" ? outer : ctx).step(name, () => {}, { undo });
     },
     all: ({ parts }, place) => all(parts, place),
     saga: ({ kind, name, parts }, place) =>
       place.ctx
         .saga(async (own) => {
-          (own.undo ?? own)(name, () => {});
+          own.undo(name, () => {});
           const work = all(parts, within(place, own, { undo() {} }));
           await (kind === "saga" ? work : Promise.race([work, within(place, own).ctx.sleep("1h")]));
           if (kind === "failing") throw new Failed("sold out");
@@ -50,14 +50,14 @@ async function program(root, nodes, style, notes) {
       all(parts, place).finally(() => {
         notes.due.add(name);
         const release = (ctx) => ctx.step(name, () => {});
-        return place.ctx.cleanUp?.(release) ?? release(place.ctx);
+        return place.ctx.cleanUp(release);
       }),
   };
   function visit(node, place) {
     if (!node.isLimited) return calls[node.kind](node, place);
     // Work that holds a slot would wait for itself at the same limiter.
     return limiters[place.level](() => {
-      if (style !== "unchecked") place.ctx.throwIfCancelled?.();
+      if (style !== "unchecked") place.ctx.throwIfCancelled();
       return calls[node.kind](node, { ...place, level: place.level + 1 });
     });
   }
@@ -68,13 +68,18 @@ async function program(root, nodes, style, notes) {
   });
 }
 
-async function play(seed, nodes, style) {
+/** `sdks` has the folders of releases, and `undefined` for today's SDK. The first begins the run. */
+async function play(seed, nodes, style, sdks = [undefined], options = {}) {
   const [dice, run, ledger] = [new Dice(`events ${seed}`), new OneRun(), []];
   const notes = { races: new Map(), lost: new Set(), due: new Set(), wrong: [] };
-  const app = new App("queue", "isStrict" in new App("queue") ? { strict: true } : {});
-  app.function("main", (ctx) => program(ctx, nodes, style, notes));
+  let deployCount = 0;
   for (let count = 0; count < TASK_COUNT_MAX; count++) {
-    if (!count || !dice.below(10)) run.deploy(app);
+    if (!count || !dice.below(10)) {
+      const sdk = sdks[deployCount++ % sdks.length];
+      const app = new (sdk ? require(sdk).App : App)("queue", options);
+      app.function("main", (ctx) => program(ctx, nodes, style, notes));
+      run.deploy(app, {}, sdk);
+    }
     const known = run.events.length;
     const { stall } = await run.task();
     if (stall) return { ledger, stall, wrong: STALLS[style].test(stall.message) ? notes.wrong : [stall.message] };
@@ -95,11 +100,26 @@ async function play(seed, nodes, style) {
   return { ledger, wrong: ["it does not end"] };
 }
 
-async function main({ first, count }) {
+async function checkRelease(seed, nodes, released, report) {
+  for (const strict of [true, false]) {
+    for (const style of Object.keys(STALLS)) {
+      const alone = await play(seed, nodes, style, [released], { strict });
+      const mixed = await play(seed, nodes, style, [released, undefined], { strict });
+      if (`${alone.ledger} ${!alone.stall}` !== `${mixed.ledger} ${!mixed.stall}`) report.faults.push({ seed, style, strict });
+      if (!mixed.stall) report.ended[style] = (report.ended[style] ?? 0) + 1;
+    }
+  }
+}
+
+async function main({ first, count, released }) {
   const report = { ended: {}, stalled: {}, faults: [] };
   for (let seed = first; seed < first + count; seed++) {
     const dice = new Dice(seed);
     const nodes = [newNode(dice, 1 + dice.below(3)), ...dice.several(2, () => newNode(dice, dice.below(3)))];
+    if (released) {
+      await checkRelease(seed, nodes, released, report);
+      continue;
+    }
     let right;
     for (const style of Object.keys(STALLS)) {
       const { ledger, stall, wrong } = await play(seed, nodes, style);

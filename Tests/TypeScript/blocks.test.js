@@ -10,8 +10,8 @@ const work = (ctx, name, options) => ctx.step(name, () => {}, options);
 const undo = () => {};
 
 /** Ends timers before steps, and replays for each task. Returns the ids of the steps, or the message of a stall. */
-async function played(body, { strict = true, afterStart } = {}) {
-  const [app, run] = [new App("queue", { strict }), new OneRun()];
+async function played(body, { strict, isStored, afterStart } = {}) {
+  const [app, run] = [new App("queue", { strict }), isStored ? OneRun.stored([2]) : new OneRun()];
   app.function("main", (ctx) => ctx.onQuery("seen", () => null) ?? body(ctx));
   for (let count = 0; count < 20; count++) {
     run.deploy(app);
@@ -24,16 +24,17 @@ async function played(body, { strict = true, afterStart } = {}) {
   }
 }
 
-test("only a strict app refuses a block that ignores its context", async () => {
+test("a block that ignores its context is refused, except in a stored run that was not strict", async () => {
   for (const begin of [(ctx, block) => ctx.saga(block), (ctx, block) => ctx.race([block]), (ctx, block) => ctx.cleanUp(block)]) {
     const without = (ctx) => begin(ctx, () => work(ctx, "a"));
     const outer = (ctx) => begin(ctx, (_own) => work(ctx, "a"));
     match(await played(without), /takes its own context/);
+    match(await played(outer, { strict: false }), /outer context/);
     match(await played(outer), /ctx.step\("a"\) is called on an outer context/);
-    for (const body of [without, outer]) equal(await played(body, { strict: false }), "a#1");
+    for (const body of [without, outer]) equal(await played(body, { isStored: true }), "a#1");
     equal(await played((ctx) => begin(ctx, ({ step }) => work({ step }, "a"))), "a#1");
   }
-  equal(await played((ctx) => ctx.race([(name = "a") => work(ctx, name)]), { strict: false }), "a#1");
+  equal(await played((ctx) => ctx.race([(name = "a") => work(ctx, name)]), { isStored: true }), "a#1");
 });
 
 test("a race takes a derived promise only as a branch, and does not cancel it", async () => {
@@ -53,7 +54,7 @@ test("a loser that waits at a limiter is cancelled when its turn comes", async (
     await other;
     await ctx.sleep(1);
   };
-  for (const strict of [true, false]) equal(await played(body, { strict }), "other#1");
+  for (const isStored of [true, false]) equal(await played(body, { isStored }), "other#1");
 });
 
 const release = (ctx) => ctx.sleep(1).then(() => work(ctx, "release"));

@@ -13,12 +13,19 @@ const counts = { deploys: 0, stalled: 0, continued: 0 };
 const isDraw = (node) => node.kind === "uuid" || node.kind === "random";
 
 /** A program is a list of parallel branches, each a list of nodes. A label is a node's variable, and its timer's seconds. */
-function newNode(dice, branch, kinds = ["step", "step", "sleep", "receive", "receive", "uuid", "uuid", "random"]) {
+function newNode(dice, branch, kinds = ["step", "item", "sleep", "receive", "receive", "uuid", "uuid", "random"]) {
   const kind = dice.pick(kinds);
-  return { kind, label: dice.count, name: dice.pick("ab") + branch, hasTimeout: !dice.below(2), field: "old" };
+  return {
+    kind,
+    label: dice.count,
+    name: dice.pick("ab") + branch,
+    hasTimeout: !dice.below(2),
+    field: "old",
+    hasId: !dice.below(2),
+  };
 }
 
-/** Each changes a branch in place. It returns "harmless" if no run may stall, and "certain" if all apps must notice the edit. */
+/** Each changes a branch in place. It returns "harmless" if no run may stall. */
 const EDITS = {
   add: (nodes, index, dice, branch) => void nodes.splice(index, 0, newNode(dice, branch)),
   remove: (nodes, index) => void nodes.splice(index, 1),
@@ -28,7 +35,14 @@ const EDITS = {
   },
   model(nodes, index) {
     nodes[index].field = "new";
-    return "certain";
+  },
+  id(nodes) {
+    for (const node of nodes) node.hasId = !node.hasId;
+    return "harmless";
+  },
+  // Only their ids tell the steps of a loop apart.
+  item(nodes, index, dice, branch) {
+    nodes.splice(index, 0, newNode(dice, branch, ["item"]));
   },
   jitter(nodes, index, dice, branch) {
     const isAlone = !nodes.some((node) => node.kind === "random");
@@ -53,19 +67,21 @@ function releases(dice) {
     const [after, branch, edit] = [structuredClone(before), dice.below(before.length), dice.pick(Object.keys(EDITS))];
     const grade = EDITS[edit](after[branch], dice.below(after[branch].length), dice, branch);
     const both = [...before, ...after];
-    if (both.some((nodes) => nodes.every(isDraw) || hasTwins(nodes, sameSignal, (node) => node.kind === "step"))) continue;
+    if (both.some((nodes) => nodes.every(isDraw) || hasTwins(nodes, sameSignal, (node) => ["step", "item"].includes(node.kind))))
+      continue;
     if (edit === "move" && both.some((nodes) => hasTwins(nodes, sameDraw, (node) => !isDraw(node)))) continue;
-    return { programs: [before, after], edit, grade, strict: !grade || !dice.below(2) };
+    return { programs: [before, after], edit, grade, strict: dice.pick([undefined, undefined, false]) };
   }
   throw new Error("no edit is visible");
 }
 
 function appOf(program, strict) {
-  // Release 0.5.0 lacks the option, and is to fail by its results.
-  const app = new App("queue", "isStrict" in new App("queue") ? { strict } : {});
-  async function call(ctx, { kind, label, name, hasTimeout, field }) {
+  const app = new App("queue", { strict });
+  async function call(ctx, { kind, label, name, hasTimeout, field, hasId }) {
     const schema = { "~standard": { validate: (value) => (field in value ? { value } : { issues: [{ message: field }] }) } };
-    if (kind === "step") return ctx.step(`step ${label}`, () => {}, { schema }).catch(() => "fallback");
+    const step = (title, id) => ctx.step(title, () => {}, { schema, id }).catch(() => "fallback");
+    if (kind === "step") return step(`step ${label}`, hasId ? label : undefined);
+    if (kind === "item") return step("item", label);
     if (kind === "sleep") return ctx.sleep(`${label}s`).then(() => "expired");
     return ctx
       .receive(signal(name, schema), hasTimeout ? { timeout: `${label}s`, default: "expired" } : {})

@@ -3,7 +3,6 @@
 const assert = require("node:assert/strict");
 const { test } = require("node:test");
 const { hold, holdLines } = require("../../SDKs/TypeScript/dist/wire/held");
-const { FORMAT_2 } = require("../../SDKs/TypeScript/dist/wire/rules");
 const { Point, Points } = require("../../SDKs/TypeScript/dist/worker/points");
 
 function heldBy(work) {
@@ -13,15 +12,6 @@ function heldBy(work) {
   holdLines(undefined);
   return lines;
 }
-
-test("a warning that comes only once is not used up by a discarded run", () => {
-  const warnings = [];
-  const lose = () => FORMAT_2.pack([new (class Order {})()], "a value", { warn: (text) => warnings.push(text) });
-  heldBy(lose);
-  assert.equal(warnings.length, 0);
-  for (const write of [...heldBy(lose), ...heldBy(lose)]) write();
-  assert.equal(warnings.length, 1);
-});
 
 test("held lines end one beyond their limit", () => {
   assert.equal(heldBy(() => Array.from({ length: 500 }, () => hold(assert.fail))).length, 101);

@@ -4,7 +4,7 @@ const assert = require("node:assert/strict");
 const { createHash } = require("node:crypto");
 const { readFileSync } = require("node:fs");
 const { decode, encode } = require("../../SDKs/TypeScript/dist/wire/protobuf");
-const { FORMAT_1, FORMAT_2, STRICT, withoutNotes } = require("../../SDKs/TypeScript/dist/wire/rules");
+const { FORMAT_1, LENIENT, STRICT, withoutNotes } = require("../../SDKs/TypeScript/dist/wire/rules");
 
 let drawCount = 0;
 const bytes = () => createHash("sha256").update(String(drawCount++)).digest();
@@ -59,12 +59,12 @@ function generate(leaves, depth = 3) {
   return { value: join("value"), expected: join("expected"), verdict: Math.max(KEPT, ...parts.map((part) => part.verdict)) };
 }
 
-const written = (rules, value) => encode("Payloads", rules.pack([value], "it", { warn() {} })).toString("hex");
+const written = (rules, value) => encode("Payloads", rules.pack([value], "it")).toString("hex");
 const payloads = (hex) => decode("Payloads", Buffer.from(hex, "hex"));
 
 function check({ value, expected, verdict }) {
-  for (const rules of [FORMAT_2, STRICT]) {
-    if (verdict >= (rules.isStrict ? LOSSY : REFUSED)) assert.throws(() => written(rules, value), /cannot be stored.*: value/);
+  for (const rules of [LENIENT, STRICT]) {
+    if (verdict >= (rules === STRICT ? LOSSY : REFUSED)) assert.throws(() => written(rules, value), /cannot be stored.*: value/);
     else assert.deepEqual(rules.unpack(payloads(written(rules, value))), expected);
   }
   let released;
@@ -74,7 +74,7 @@ function check({ value, expected, verdict }) {
     return;
   }
   // The keys of children follow from these bytes.
-  assert.equal(encode("Payloads", withoutNotes(payloads(written(FORMAT_2, value)))).toString("hex"), released);
+  assert.equal(encode("Payloads", withoutNotes(payloads(written(LENIENT, value)))).toString("hex"), released);
 }
 
 const [mode, count] = process.argv.slice(2);

@@ -28,19 +28,19 @@ function expected({ kind, name, parts }, seen) {
 }
 
 function defineGenerated(app, ledger) {
-  const generated = app.function("generated", async (ctx, owner, nodes) => {
+  const generated = app.function("generated", async (root, owner, nodes) => {
     const write = (name, seen = tenant()) => void ledger.get(owner).push(`${name} ${seen}`);
-    const sequence = async (parts) => {
+    const sequence = async (ctx, parts) => {
       // A stream continues by ticks.
-      for await (const part of parts.length > 1 ? Readable.from(parts) : parts) await calls[part.kind](part);
+      for await (const part of parts.length > 1 ? Readable.from(parts) : parts) await calls[part.kind](ctx, part);
     };
     const calls = {
-      step: ({ name }) => ctx.step(name, () => sleep(1).then(() => write(name))),
-      read: ({ name }, seen = tenant()) => ctx.step(name, () => write(name, seen)),
-      tenant: ({ name, parts }) => tenants.run(name, sequence, parts),
-      all: ({ parts }) => Promise.all(parts.map((part) => sequence([part]))),
-      child: ({ parts }) => ctx.child(generated, owner, parts),
-      retry({ name }) {
+      step: (ctx, { name }) => ctx.step("write", () => sleep(1).then(() => write(name)), { id: name }),
+      read: (ctx, { name }, seen = tenant()) => ctx.step(name, () => write(name, seen)),
+      tenant: (ctx, { name, parts }) => tenants.run(name, sequence, ctx, parts),
+      all: (ctx, { parts }) => Promise.all(parts.map((part) => sequence(ctx, [part]))),
+      child: (ctx, { parts }) => ctx.child(generated, owner, parts),
+      retry(ctx, { name }) {
         const body = ({ number }) => {
           if (number > 1) return write(name);
           tenants.enterWith("the first attempt");
@@ -48,32 +48,27 @@ function defineGenerated(app, ledger) {
         };
         return ctx.step(name, body, { backoff: 1 });
       },
-      async until(node) {
+      async until(ctx, node) {
         const seen = [];
         await ctx.until(() => seen.push(tenant()));
-        await calls.read(node, seen[0]);
+        await calls.read(ctx, node, seen[0]);
       },
-      async saga({ name, parts }) {
+      async saga(ctx, { name, parts }) {
         const block = async (ctx) => {
-          await ctx.step(name, () => {}, { undo: () => write(name) });
-          await sequence(parts);
+          if (parts.length > 1) await ctx.step(name, () => {}, { undo: () => write(name) });
+          else ctx.undo(name, () => write(name));
+          await sequence(ctx, parts);
           throw new Failed("sold out");
         };
-        const released = async (undo) => {
-          undo(name, () => write(name));
-          await sequence(parts);
-          throw new Failed("sold out");
-        };
-        // Release 0.5.0 lacks the option undo, and is to fail by its results.
-        await ctx.saga("isStrict" in app && parts.length > 1 ? block : released).catch(() => {});
+        await ctx.saga(block).catch(() => {});
       },
-      async unawaited({ name, parts }) {
+      async unawaited(ctx, { name, parts }) {
         const failing = Promise.reject(new Failed(name));
-        await sequence(parts);
+        await sequence(ctx, parts);
         await failing.catch(() => {});
       },
     };
-    await sequence(nodes);
+    await sequence(root, nodes);
   });
   return generated;
 }
@@ -85,7 +80,7 @@ const beside = (ctx, branch) => Promise.all([ctx.sleep("1h"), branch]);
 /** The worker has to report each of these. `shared` is what all runs of a process can reach. */
 const NEIGHBOURS = {
   bug: (ctx) => work(ctx).then(() => null.field),
-  nothingThrown: (ctx) => ctx.saga(async (undo) => undo("work", () => {}) ?? Promise.reject()).catch(() => {}),
+  nothingThrown: (ctx) => ctx.saga(async (ctx) => ctx.undo("work", () => {}) ?? Promise.reject()).catch(() => {}),
   unreadable: () => Promise.reject(Object.assign(new Error(), { message: Object.create(null) })),
   async tenant() {
     tenants.enterWith("a neighbour");

@@ -7,7 +7,7 @@ const { replay } = require("raftoral/testing");
 const { sealing } = require("./sealing");
 
 const OPTIONS = JSON.parse(process.argv[2]);
-const app = new App(OPTIONS.queue, { lease: 1000 * OPTIONS.lease, strict: OPTIONS.strict ?? true });
+const app = new App(OPTIONS.queue, { lease: 1000 * OPTIONS.lease, strict: OPTIONS.strict });
 const write = ({ workflowId: id, key }, what) => appendFileSync("ledger", `${JSON.stringify({ id, what, key })}\n`);
 const listed = () => JSON.parse(readFileSync("items", "utf8"));
 

@@ -203,7 +203,7 @@ const add = new App("other").remoteObject("Account", { queue: "bank" }).remoteMe
 const callsOf = (run) => run.all("startChildWorkflowExecutionInitiated");
 
 function callerOf(body) {
-  const app = new App("queue", { strict: true });
+  const app = new App("queue");
   app.function("main", body);
   return app;
 }
@@ -268,6 +268,9 @@ test("code that has got the cancellation from one call can undo another", async 
   equal(await play(body, "cancel", "0 Canceled", "1 Completed", "2 Completed"), "a,b,back Completed");
   equal(await play(body, "cancel", "0 Completed", "1 Canceled", "2 Completed"), "a,b,back Completed");
   equal(await play(body, "cancel", "0 Completed", "1 Completed"), "a,b Canceled");
+  const inSaga = (ctx) =>
+    Promise.allSettled([pay(ctx, "a"), ctx.saga((ctx) => pay(ctx, "b"))]).then(() => ctx.saga((ctx) => pay(ctx, "back")));
+  equal(await play(inSaga, "cancel", "0 Canceled", "1 Completed", "2 Completed"), "a,b,back Completed");
 });
 
 test("a recorded call stalls in any app if it gets other arguments or another id", async () => {
@@ -287,8 +290,27 @@ test("a recorded call stalls in any app if it gets other arguments or another id
       await rejects(deploy(target, 2, 1), /other arguments/);
       await rejects(deploy(target.options({ id: "fee" }), 1), /another id/);
       await deploy(target, 1, 2);
-      equal(callsOf(run).length, 2);
+      equal(callsOf(run).length, target.chosen.id ? 1 : 2);
     }
+  }
+});
+
+test("a second call with one id must have the same method and input, and each call names its method", async () => {
+  const take = new App("other").remoteObject("Account", { queue: "bank" }).remoteMethod("take");
+  const call = (ctx, method, value) => ctx.child(method.of("a").options({ id: "pay" }), value);
+  for (const [method, value, isRefused] of [
+    [add, { cents: 1, fee: 2 }, false],
+    [add, { cents: 2, fee: 2 }, true],
+    [take, { cents: 1, fee: 2 }, true],
+  ]) {
+    const [run, errors] = [new OneRun(), []];
+    const second = (ctx) => call(ctx, method, value).catch((error) => errors.push(`${error.name} ${error.type}`));
+    await advance(
+      run,
+      callerOf((ctx) => Promise.all([call(ctx, add, { fee: 2, cents: 1 }), second(ctx)])),
+    );
+    equal([callsOf(run).length, errors], isRefused ? [1, ["RunFailed NotStarted"]] : [2, []]);
+    equal(String(callsOf(run)[0].header.fields["raftoral-method"].data), '"add"');
   }
 });
 

@@ -7,7 +7,6 @@ const { keyOf } = internal("replay/ids");
 const { decode, encode } = internal("wire/protobuf");
 const { EventType } = internal("wire/schema");
 const { pack, unpack } = internal("wire/values");
-const { Runs } = internal("worker/runs");
 
 const EXECUTION = { workflowId: "run", runId: "5f0c7a52-93a1-4d0e-8a57-0c2f6f1b7e11" };
 const LIMITS = { historyEvents: 51_200, historyBytes: 50 << 20 };
@@ -103,8 +102,9 @@ class OneRun {
     return JSON.stringify({ history: { events: this.events } }, exported);
   }
 
-  /** Starts a worker, which has an empty cache. `abilities` differ from those of today's server. */
-  deploy(app, abilities = {}) {
+  /** Starts a worker, which has an empty cache. `abilities` differ from those of today's server. `sdk` is a release's folder. */
+  deploy(app, abilities = {}, sdk = undefined) {
+    const { Runs } = sdk ? require(join(sdk, "dist/worker/runs")) : internal("worker/runs");
     const send = async (_, completion) => {
       setImmediate(this.endTask, { completion });
       return NOTHING;

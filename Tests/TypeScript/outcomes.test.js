@@ -14,8 +14,8 @@ const add = new App("other").remoteObject("Account", { queue: "bank" }).remoteMe
 const pay = (ctx, key) => ctx.child(add.of(key), 1);
 const callsOf = (run) => run.all("startChildWorkflowExecutionInitiated");
 
-function callerOf(body, options = { strict: true }) {
-  const app = new App("queue", options);
+function callerOf(body) {
+  const app = new App("queue");
   app.function("main", body);
   return app;
 }
@@ -208,16 +208,24 @@ test("a stall at the beginning of a run is not taken for I/O", async () => {
   }
 });
 
-test("reserved attributes are refused, except those that release 0.5 has let a program set", async () => {
-  const set = (name, strict) =>
+test("reserved attributes are refused, except in a stored run those that release 0.5 has let a program set", async () => {
+  const set = (name) =>
     advance(
       new OneRun(),
-      callerOf(async (ctx) => ctx.setAttributes({ [name]: "x" }), { strict }),
+      callerOf(async (ctx) => ctx.setAttributes({ [name]: "x" })),
     );
-  await rejects(set("RaftoralKey", false), /reserved name/);
-  await rejects(set("WorkflowId", true), /reserved name/);
-  await set("WorkflowId", false);
-  await set("Customer", true);
+  const later = async (name) => {
+    const run = OneRun.stored([2]);
+    run.signal("go");
+    await advance(
+      run,
+      callerOf((ctx) => ctx.receive("go").then(() => ctx.setAttributes({ [name]: "x" }))),
+    );
+  };
+  await rejects(later("RaftoralKey"), /reserved name/);
+  await rejects(set("WorkflowId"), /reserved name/);
+  await later("WorkflowId");
+  await set("Customer");
 });
 
 async function served(t, app, options) {

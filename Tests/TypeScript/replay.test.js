@@ -1,4 +1,4 @@
-// Single rules of history format 2 and of isolation. RAFTORAL_ADDRESS names a node with the namespaces `acme` and `small`.
+// Single rules of replays and of isolation. RAFTORAL_ADDRESS names a node with the namespaces `acme` and `small`.
 
 const { deepStrictEqual: equal, match, ok, rejects } = require("node:assert");
 const { AsyncLocalStorage } = require("node:async_hooks");
@@ -24,7 +24,7 @@ async function until(condition) {
 }
 
 /** Performs a workflow task of `run` with this code, after a replay. */
-function deployed(run, body, options = { strict: true }) {
+function deployed(run, body, options = {}) {
   const app = new App("queue", options);
   app.function("main", (ctx) => {
     const seen = [];
@@ -35,8 +35,8 @@ function deployed(run, body, options = { strict: true }) {
   return run.task();
 }
 
-async function served(t, body, options = {}, strict = true) {
-  const [app, logged] = [new App(randomUUID(), { strict, lease: "2m" }), []];
+async function served(t, body, options = {}) {
+  const [app, logged] = [new App(randomUUID(), { lease: "2m" }), []];
   const note = (...parts) => logged.push(parts.join(" "));
   const fn = app.function("fn", body);
   const given = { logger: { ...console, warn: note, error: note }, grace: 0, ...options };
@@ -46,31 +46,30 @@ async function served(t, body, options = {}, strict = true) {
 }
 
 test("a run stays as strict as it began, and an unknown flag stalls it", async () => {
-  for (const strict of [true, false]) {
+  const body = (ctx) => ctx.receive("go").then(() => new (class Order {})());
+  for (const strict of [undefined, false]) {
     const run = new OneRun();
-    await deployed(run, (ctx) => ctx.sleep("1h"), { strict });
+    await deployed(run, body, { strict });
     const flags = run.all("workflowTaskCompleted")[0].sdkMetadata.langUsedFlags;
-    equal(flags, strict ? [2, 1000] : [2]);
-    equal("stall" in (await deployed(run, (ctx) => ctx.sleep("2h"), { strict: !strict })), strict);
-    flags.push(3);
-    match((await deployed(run, (ctx) => ctx.sleep("1h"))).stall.message, /newer SDK/);
+    equal(flags, strict === false ? [3] : [3, 1000]);
+    run.signal("go");
+    equal("stall" in (await deployed(new OneRun(run.events), body, { strict: strict === false })), strict !== false);
+    flags[0] = 4;
+    match((await deployed(run, body)).stall.message, /newer SDK/);
   }
 });
 
-test("no app lets one branch take the timer of another", async () => {
-  const run = new OneRun();
-  const sleeps = (...spans) => deployed(run, (ctx) => Promise.all(spans.map((span) => ctx.sleep(span))), { strict: false });
-  await sleeps("1h", "3d");
-  match((await sleeps("3d", "1h")).stall.message, /records sleep-1 with/);
-  match((await sleeps("1h", "5d", "3d")).stall.message, /records sleep-2 with/);
-  equal(await sleeps("3d", "3d"), { answer: [] });
+test("no app lets one branch take the timer of another, and a stored run that was not strict keeps its timers", async () => {
+  const sleeps = (run, ...spans) => deployed(run, (ctx) => Promise.all(spans.map((span) => ctx.sleep(span))), { strict: false });
+  const [run, stored] = [new OneRun(), OneRun.stored([2])];
+  for (const one of [run, stored]) await sleeps(one, "1h", "3d");
+  match((await sleeps(run, "3d", "1h")).stall.message, /records sleep-1 with/);
+  match((await sleeps(run, "1h", "5d", "3d")).stall.message, /records sleep-2 with/);
+  equal(await sleeps(stored, "3d", "3d"), { answer: [] });
 });
 
 test("a run of format 1 draws the same values, and records nothing new", async () => {
-  const [older, newer] = [new OneRun(), new OneRun()];
-  older.add("workflowTaskScheduled");
-  older.add("workflowTaskStarted");
-  older.add("workflowTaskCompleted", { sdkMetadata: { langUsedFlags: [1] } });
+  const [older, newer] = [OneRun.stored([1]), new OneRun()];
   const body = (ctx, seen) => seen.push(ctx.uuid(), ctx.random(), ctx.uuid()) && ctx.sleep("1h");
   equal((await deployed(older, body)).answer, (await deployed(newer, body)).answer);
   equal([older.all("markerRecorded"), summaries(older)], [[], []]);
@@ -93,7 +92,7 @@ test("an unfit signal is set aside for good, and a wait shows its signal and its
   );
 });
 
-test("a strict run replays although limits have kept steps back", async () => {
+test("a run replays although limits have kept steps back", async () => {
   const run = new OneRun();
   const body = (count) => (ctx) => Promise.all(Array.from({ length: count }, () => work(ctx)));
   await deployed(run, body(1_002));
@@ -226,7 +225,7 @@ test("a race that begins with its steps keeps its winner when a deploy wraps one
   for (const body of [plain, wrapped]) equal(await deployed(run, body), { answer: ["a#1"] });
 });
 
-test("between the stages of a patch, a strict run keeps its value or stalls", async () => {
+test("between the stages of a patch, a run keeps its value or stalls, unless it is stored and not strict", async () => {
   const prices = {
     old: () => 100,
     patched: (ctx) => (ctx.patched("tax") ? 120 : 100),
@@ -234,13 +233,16 @@ test("between the stages of a patch, a strict run keeps its value or stalls", as
     removed: () => 120,
   };
   const stalls = ["patched old", "patched removed", "old deprecated", "removed deprecated"];
-  for (const strict of [true, false]) {
+  for (const isStored of [true, false]) {
     for (const stages of [...stalls, "old patched", "patched deprecated", "deprecated patched", "deprecated removed"]) {
       const [run, [first, second]] = [new OneRun(), stages.split(" ")];
-      const deploy = (stage) => deployed(run, (ctx, seen) => seen.push(prices[stage](ctx)) && ctx.receive("go"), { strict });
-      const [before, after] = [await deploy(first), await deploy(second)];
+      const deploy = (stage) =>
+        deployed(run, (ctx, seen) => seen.push(prices[stage](ctx)) && ctx.receive("go"), { strict: false });
+      const before = await deploy(first);
+      if (isStored) run.all("workflowTaskCompleted")[0].sdkMetadata.langUsedFlags[0] = 2;
+      const after = await deploy(second);
       if (!stalls.includes(stages)) equal(after, before);
-      else if (strict) match(String(after.stall), /patch 'tax'/);
+      else if (!isStored) match(String(after.stall), /patch 'tax'/);
       else equal(after.stall, undefined);
       equal(await deploy(first), before);
     }

@@ -33,7 +33,7 @@ test("a codec that overwrites metadata changes no other task", async () => {
 
 test("each choice gives another policy, and old ones are forgotten", () => {
   const spans = { timeout: 5, backoff: 5, backoffMax: 5, lease: 5 };
-  const choices = Object.entries({ ...spans, attempts: 2, queue: "mail", onMaxAttempts: "pause", hasOwnTimeout: true });
+  const choices = Object.entries({ ...spans, attempts: 2, queue: "mail", onMaxAttempts: "fail", hasOwnTimeout: true });
   const hexOf = (message) => encode("ScheduleActivityTaskCommandAttributes", message).toString("hex");
   const plain = policyOf({});
   for (const [name, value] of [...choices, ...choices]) {

@@ -1,17 +1,20 @@
-// Programs that were written for release 0.5.0, which is in the folder RELEASED. The node has the namespaces `acme` and `small`.
+// Runs of older releases. The folder RELEASED has release 0.5.0, and PREVIOUS has 0.6.0.
+// The node has the namespaces `acme` and `small`.
 
-const { deepStrictEqual: equal, match, rejects } = require("node:assert");
+const { deepStrictEqual: equal, match } = require("node:assert");
 const { randomUUID } = require("node:crypto");
 const { test } = require("node:test");
 const { App, signal } = require("raftoral");
+const { OneRun } = require("./one_run");
 
+const { PREVIOUS } = process.env;
 const schemaOf = (validate) => ({ "~standard": { validate } });
 const ANYTHING = schemaOf((value) => ({ value }));
 const NOTHING = schemaOf(() => ({ issues: [{ message: "no" }] }));
 const PARSED = schemaOf((text) => ({ value: JSON.parse(text) }));
 
 /** Without a cache, each task and query replays. `outcome` gives the result of a run, or the first stall. */
-async function served(t, body, { strict = false, namespace, app = new App(randomUUID(), { strict, lease: "2m" }) } = {}) {
+async function served(t, body, { namespace, app = new App(randomUUID(), { lease: "2m" }) } = {}) {
   const fn = app.function("fn", body);
   const logger = { ...console, warn() {} };
   const stall = new Promise((resolve) => {
@@ -22,40 +25,77 @@ async function served(t, body, { strict = false, namespace, app = new App(random
   return { app, fn, close, outcome: (run) => Promise.race([stall, run.result()]) };
 }
 
-/** Reads a value with a fallback. Returns the outcome, and a function that replays the run with another schema. */
-async function reading(t, read, schema, strict = false) {
-  const body = async (ctx) => {
-    const seen = await read(ctx, schema).catch((error) => error.name);
-    ctx.onQuery("seen", () => seen);
-    return ctx.step("go on", () => seen);
-  };
-  const { fn, outcome } = await served(t, body, { strict });
-  const run = await fn.options({ signal: ["answer", "{"] }).start();
-  const replay = (other) => {
-    schema = other;
-    return run.query("seen");
-  };
-  return [await outcome(run), replay];
+/** A workflow task with today's SDK, or with that of release 0.6. Returns the answer to "seen", or the message of a stall. */
+async function task(run, body, sdk, strict = false) {
+  const app = new (sdk ? require(sdk).App : App)("queue", { strict });
+  app.function("main", (ctx) => body(ctx, app));
+  run.deploy(app, {}, sdk);
+  const { stall, answer } = await run.task();
+  return stall?.message ?? answer;
 }
 
-const ask = (ctx, schema) => ctx.step("ask", () => "{", { schema });
+const ask = (ctx, schema) => ctx.step("ask", () => {}, { schema });
+const hear = (ctx, schema) => ctx.receive(signal("answer", schema));
 
-test("code catches a result that has never fitted, also in a replay with another schema", async (t) => {
-  const [seen, replay] = await reading(t, ask, NOTHING);
-  equal([seen, await replay(ANYTHING), await replay(undefined)], ["UsageError", "UsageError", "UsageError"]);
+/** Reads a value with a fallback. */
+const reader = (read, schema) => async (ctx) => {
+  let seen = null;
+  ctx.onQuery("seen", () => seen);
+  seen = await read(ctx, schema).catch((error) => error.name);
+  await ctx.step("go on", () => {});
+};
+
+/** A run that this SDK has begun, and whose value has just arrived. */
+async function answered(body, sdk, strict) {
+  const run = new OneRun();
+  await task(run, body, sdk, strict);
+  if (run.openSteps().length) run.complete(run.openSteps()[0], "{");
+  else run.signal("answer", "{");
+  return run;
+}
+
+for (const [read, schema, name] of [
+  [ask, NOTHING, "UsageError"],
+  [ask, PARSED, "SyntaxError"],
+  [hear, PARSED, "SyntaxError"],
+]) {
+  test(`only a stored run that was not strict catches a ${name} of a value that has never fitted: ${read.name}`, async () => {
+    const body = reader(read, schema);
+    const run = await answered(body, PREVIOUS);
+    for (const sdk of [undefined, undefined, PREVIOUS]) equal(await task(run, body, sdk), name);
+    for (const stalled of [await answered(body, PREVIOUS, true), await answered(body)])
+      match(await task(stalled, body), /does not fit|JSON/);
+  });
+}
+
+test("no run catches the error of a schema that has changed since it read the value", async () => {
+  const run = await answered(reader(ask, ANYTHING), PREVIOUS);
+  equal(await task(run, reader(ask, ANYTHING)), "{");
+  match(await task(run, reader(ask, NOTHING)), /does not fit/);
 });
 
-test("code catches what a schema throws, and stalls if it no longer does", async (t) => {
-  for (const read of [ask, (ctx, schema) => ctx.receive(signal("answer", schema))]) {
-    const [seen, replay] = await reading(t, read, PARSED);
-    equal(seen, "SyntaxError");
-    await rejects(replay(ANYTHING), /no longer throws/);
+test("a stored run replays what release 0.6 has decided about a cancellation by watching Promise.all", async () => {
+  const pay = (ctx, app, key) => ctx.child(app.remoteObject("Account", { queue: "bank" }).remoteMethod("add").of(key));
+  const joined = (ctx, call) => Promise.allSettled([call("a"), ctx.sleep("1h")]).then(() => call("next"));
+  const apart = (ctx, call) => Promise.allSettled([call("a").then(() => call("next")), ctx.sleep("1h")]).then(() => call("last"));
+  for (const [branches, expected] of [
+    [joined, "a,next"],
+    [apart, "a,last"],
+  ]) {
+    const body = (ctx, app) => ctx.onQuery("seen", () => "fits") ?? branches(ctx, (key) => pay(ctx, app, key));
+    const run = new OneRun();
+    const calls = () => run.all("startChildWorkflowExecutionInitiated");
+    await task(run, body, PREVIOUS, true);
+    run.add("workflowExecutionCancelRequested");
+    run.add("childWorkflowExecutionCompleted", { initiatedEventId: calls()[0].id });
+    for (const sdk of [PREVIOUS, undefined]) equal(await task(run, body, sdk), "fits");
+    equal(String(calls().map((call) => call.workflowId.split("/")[3])), expected);
   }
 });
 
-test("an unfit result stalls a strict run, and a run that has read it", async (t) => {
-  match((await reading(t, ask, NOTHING, true))[0], /^stall: .*does not fit/);
-  await rejects((await reading(t, ask, ANYTHING))[1](NOTHING), /does not fit/);
+test("release 0.6 stalls a newer run, and neither misreads nor fails it", async () => {
+  const body = reader(ask, ANYTHING);
+  for (const strict of [true, false]) match(await task(await answered(body, undefined, strict), body, PREVIOUS), /newer SDK/);
 });
 
 test("the large result of a step holds back neither children nor their signals", async (t) => {
@@ -70,21 +110,6 @@ test("the large result of a step holds back neither children nor their signals",
   };
   const { fn, outcome } = await served(t, body, { namespace: "small" });
   equal(await outcome(await fn.start()), ["told", "told"]);
-});
-
-test("a call takes the newest connection, unless a race has decided which that is", async (t) => {
-  const app = new App(randomUUID());
-  const fn = app.function("fn", async () => {});
-  const request = async (namespace) => {
-    const connection = await app.connect(undefined, { namespace, logger: { ...console, warn() {} } });
-    t.after(connection.close);
-    const { id } = await fn.start();
-    equal(await connection.use(() => fn.handle(id).status()), "running");
-  };
-  await Promise.all(["default", "acme"].map(request));
-  await rejects(fn.start(), /connection.use/);
-  await request("acme");
-  await fn.start();
 });
 
 test("a run of format 1 reads the bigint and the bytes that a client sends", async (t) => {

@@ -7,7 +7,7 @@ const { App, Failed, signal } = require("raftoral");
 const SENT = { id: 5n, content: Buffer.from("hello") };
 const schema = { "~standard": { validate: (value) => ({ value: { drawn: randomUUID(), ...value } }) } };
 const reverse = (payloads) => payloads.map(({ metadata, data }) => ({ metadata, data: Buffer.from(data).reverse() }));
-const app = new App("values", { strict: true });
+const app = new App("values");
 const seen = [];
 let ready;
 const readiness = new Promise((resolve) => {

@@ -1,10 +1,10 @@
-// What the generated values do not reach: schemas that draw or change, codecs, the log, and two copies of the errors.
+// What the generated values do not reach: schemas that draw or change, codecs, and two copies of the errors.
 
 const assert = require("node:assert/strict");
 const { randomUUID } = require("node:crypto");
 const { test } = require("node:test");
 const { convert } = require("../../SDKs/TypeScript/dist/wire/codec");
-const { FORMAT_2, LOGGED_LOSS_COUNT_MAX, STRICT } = require("../../SDKs/TypeScript/dist/wire/rules");
+const { FORMAT_2, LENIENT, STRICT } = require("../../SDKs/TypeScript/dist/wire/rules");
 
 /** As Zod's array of objects: it drops unknown keys, and calls a function for each absent one. */
 function schemaOf(defaults) {
@@ -12,19 +12,8 @@ function schemaOf(defaults) {
   return { "~standard": { validate: (rows) => ({ value: rows.map(read).map(Object.freeze) }) } };
 }
 
-// It comes first, because the process has one budget for such lines.
-test("a loss is logged once, and the log is bounded", () => {
-  const lines = [];
-  const lose = (key) => FORMAT_2.pack([{ [key]: new Date(NaN) }], "it", { warn: (line) => lines.push(line) });
-  for (const key of ["due", "due"]) lose(key);
-  assert.equal(lines.length, 1);
-  assert.match(lines[0], /value.due is an invalid Date/);
-  for (let index = 0; index < LOGGED_LOSS_COUNT_MAX; index++) lose(`due${index}`);
-  assert.equal(lines.length, LOGGED_LOSS_COUNT_MAX);
-});
-
-for (const rules of [FORMAT_2, STRICT]) {
-  test(`a replay sees the defaults that the run saw, or stalls (strict: ${rules.isStrict})`, async () => {
+for (const rules of [FORMAT_2, LENIENT, STRICT]) {
+  test(`a replay sees the defaults that the run saw, or stalls (flags: ${rules.flags})`, async () => {
     const markers = new Map();
     const pins = { isReplaying: false, pinned: (key) => markers.get(key), pin: (key, payload) => markers.set(key, payload) };
     const read = (fields) => rules.validated([{ count: 5, unknown: 1 }, {}], schemaOf(fields), "it", { pins, key: "input" });
@@ -36,15 +25,13 @@ for (const rules of [FORMAT_2, STRICT]) {
     now++;
     assert.deepEqual(await read(fields), seen);
     assert.deepEqual((await read({ ...fields, added: () => 2 }))[1], { ...seen[1], added: 2 });
-    assert.equal((await read({ ...drawn, count: () => 2 }))[1].count, rules.isStrict ? 1 : 2);
+    assert.equal((await read({ ...drawn, count: () => 2 }))[1].count, rules === FORMAT_2 ? 2 : 1);
     await assert.rejects(read({ ...fields, added: randomUUID }), /value\[0\].added is new/);
-    const replaced = read({ ...drawn, priority: () => 1 });
-    if (rules.isStrict) await assert.rejects(replaced, /value\[0\].count is now dropped/);
-    else assert.deepEqual((await replaced)[0], { id: seen[0].id, at: seen[0].at, priority: 1 });
+    await assert.rejects(read({ ...drawn, priority: () => 1 }), /value\[0\].count is now dropped/);
   });
 }
 
-test("a strict run stalls if a renamed field takes a key that the run has not seen", async () => {
+test("a run stalls if a renamed field takes a key that the run has not seen", async () => {
   const markers = new Map();
   const pins = { pinned: (key) => markers.get(key), pin: (key, payload) => markers.set(key, payload) };
   const read = (name) => STRICT.validated([{ count: 5 }], schemaOf({ [name]: () => 1 }), "it", { pins, key: "input" });
@@ -67,7 +54,7 @@ test("notes pass a codec that drops metadata", async () => {
 test("a circular reference is refused with its path and its own remedy", () => {
   const cart = { orders: [] };
   cart.orders.push(cart);
-  assert.throws(() => FORMAT_2.pack([cart], "it"), /value.orders\[0\]: it is a circular reference. Replace/);
+  assert.throws(() => LENIENT.pack([cart], "it"), /value.orders\[0\]: it is a circular reference. Replace/);
 });
 
 test("notes that do not fit their data are refused", () => {

@@ -10,6 +10,11 @@ from support.reference_data import REPOSITORY
 FOLDER = REPOSITORY / "Tests/TypeScript"
 
 
+def unpacked(version, folder):
+    unpack(next(RELEASES.glob(f"*/raftoral-{version}*.tgz")), folder / version)
+    return str(folder / version / "package")
+
+
 def test_an_edit_that_is_deployed_at_any_task_continues_rightly_or_stalls(tmp_path):
     report = json.loads(output(tmp_path, *node_command(), FOLDER / "changes.js", json.dumps({"first": 0, "count": 60 * SCALE})))
     print(report)
@@ -22,6 +27,19 @@ def test_sagas_and_races_give_one_ledger_through_any_limiter_or_stall(tmp_path):
     assert report["faults"] == [] and report["ended"]["swapping"] and len(report["stalled"]) == 3
 
 
+def test_no_step_vanishes_shares_its_key_or_loses_its_compensation(tmp_path):
+    report = json.loads(output(tmp_path, *node_command(), FOLDER / "ends.js", json.dumps({"first": 0, "count": 100 * SCALE})))
+    print(report)
+    assert report.pop("faults") == [] and all(report.values())
+
+
+def test_sagas_and_races_of_the_previous_release_give_one_ledger_during_a_rolling_deploy(tmp_path):
+    options = {"first": 0, "count": 20 * SCALE, "released": unpacked("0.6.0", tmp_path)}
+    report = json.loads(output(tmp_path, *node_command(), FOLDER / "blocks.js", json.dumps(options)))
+    print(report)
+    assert report["faults"] == [] and len(report["ended"]) == 4
+
+
 @needs_raftoral
 def test_the_single_rules_hold(program, processes, address, tmp_path, monkeypatch):
     for words in ["create", "acme"], ["create", "small"], ["update", "small", "--max-history-bytes", 1 << 20]:
@@ -29,7 +47,7 @@ def test_the_single_rules_hold(program, processes, address, tmp_path, monkeypatc
         assert code == 0, error
     monkeypatch.setenv("PATH", str(program.parent), prepend=":")
     monkeypatch.setenv("RAFTORAL_ADDRESS", address)
-    unpack(next(RELEASES.glob("*/raftoral-0.5.0*.tgz")), tmp_path / "released")
-    monkeypatch.setenv("RELEASED", str(tmp_path / "released/package"))
-    for name in "blocks.test.js", "keys.test.js", "replay.test.js", "upgrade.test.js":
+    monkeypatch.setenv("RELEASED", unpacked("0.5.0", tmp_path))
+    monkeypatch.setenv("PREVIOUS", unpacked("0.6.0", tmp_path))
+    for name in "blocks.test.js", "ends.test.js", "keys.test.js", "replay.test.js", "upgrade.test.js":
         assert "# fail 0" in output(tmp_path, *node_command(), "--test-reporter=tap", FOLDER / name)

@@ -5,7 +5,7 @@ import { UsageError } from "../errors";
 import type { Duration, StepOptions } from "../options";
 import type { StepBody } from "../types";
 import { duration, lengthOf, milliseconds } from "../wire/durations";
-import { DEFAULT_ATTEMPTS, STEP_ID_KEY, TICKET_ENCODING, UNDOES_KEY } from "../wire/names";
+import { STEP_ID_KEY, TICKET_ENCODING, UNDOES_KEY } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import {
   type Command,
@@ -83,7 +83,7 @@ export class Activity extends Operation {
     const queue = options.queue ?? run.queue;
     const onMaxAttempts = options.onMaxAttempts ?? run.onMaxAttempts;
     // Where nothing can pause, an outage must not end a step.
-    const attempts = options.attempts ?? (onMaxAttempts === "pause" && run.lacks("pausesSteps") ? Infinity : DEFAULT_ATTEMPTS);
+    const attempts = options.attempts ?? (onMaxAttempts === "pause" && run.lacks("pausesSteps") ? Infinity : undefined);
     const attributes = {
       activityId: id,
       activityType: { name: storable(name) },

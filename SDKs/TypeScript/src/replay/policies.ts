@@ -2,7 +2,7 @@
 
 import type { StepOptions } from "../options";
 import { duration, milliseconds } from "../wire/durations";
-import { FAIL_ENTRY, OWN_TIMEOUT_ENTRY, PAUSE_ENTRY } from "../wire/names";
+import { DEFAULT_ATTEMPTS, FAIL_ENTRY, OWN_TIMEOUT_ENTRY, PAUSE_ENTRY } from "../wire/names";
 import type { SharedFields } from "../wire/protobuf";
 import type { ScheduleActivityTaskCommandAttributes } from "../wire/schema";
 
@@ -10,7 +10,6 @@ import type { ScheduleActivityTaskCommandAttributes } from "../wire/schema";
 const POLICY_COUNT_MAX = 32;
 
 export interface Choices extends StepOptions {
-  attempts: number;
   /** The server leaves the timeout to the worker, which alone knows when the body begins and ends. */
   hasOwnTimeout: boolean;
 }
@@ -45,7 +44,7 @@ function fieldsOf(choices: Choices): Policy["fields"] {
     retryPolicy: {
       initialInterval: duration(backoff),
       maximumInterval: duration(Math.max(backoff, milliseconds(choices.backoffMax ?? 100_000))),
-      maximumAttempts: Math.min(choices.attempts, 2 ** 31 - 1),
+      maximumAttempts: Math.min(choices.attempts ?? DEFAULT_ATTEMPTS, 2 ** 31 - 1),
       nonRetryableErrorTypes: entries,
     },
   };

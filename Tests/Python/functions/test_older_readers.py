@@ -64,4 +64,4 @@ def test_a_batch_is_kept_from_older_workers_without_a_store_too(processes, addre
     with Site(processes, address, language, program="large", lease=120) as site:
         site.worker()
         [batch] = site.await_events(site.start("maps", 1), "start_child_workflow_execution_initiated")
-        assert "raftoral-format-2" in batch.header.fields
+        assert "raftoral-format-3" in batch.header.fields

@@ -1,4 +1,4 @@
-"""Rolling deploys and rollbacks. Workers of the previous release share all runs, and a worker gets no run whose format it cannot read."""
+"""Rolling deploys and rollbacks. Workers of the previous release share the runs that they began, and a worker gets no run whose format it cannot read."""
 
 import concurrent.futures
 import signal
@@ -26,9 +26,9 @@ def workers_of(site, run):
     return {int(event.identity.partition("@")[0]) for event in events}
 
 
-def strict_starter(site):
-    """Starts `desk` as a function of its own, as the web process of a strict app does."""
-    app = raftoral.App(site.queue, lease=site.options["lease"], strict=True)
+def own_starter(site):
+    """Starts `desk` as a function of its own, as the web process of an app does."""
+    app = raftoral.App(site.queue, lease=site.options["lease"])
 
     @app.function
     async def desk(ctx): ...
@@ -44,42 +44,43 @@ def work(site, run, name, queue):
 
 
 @pytest.mark.parametrize("packages", [PREVIOUS_RELEASE], indirect=True)
-def test_workers_of_the_previous_release_and_of_today_continue_each_others_runs(processes, address, language, packages):
+def test_workers_of_the_previous_release_and_of_today_share_the_runs_of_that_release(processes, address, language, packages):
     with Site(processes, address, language, program="jobs", lease=60) as site:
         shared = f"{site.queue}-shared"
         site.options |= {"cache": 0, "queues": [shared]}
-        start_strictly, runs, workers = strict_starter(site), [], []
+        runs, workers = [], []
 
         def work_on_all(name):
             for run in runs:
                 work(site, run, name, shared)
                 run.update("note", name)
 
-        # Each version begins runs, serves beside the other, and then serves all runs alone.
+        # Each version serves beside the other, and then serves all runs alone.
         for name, version in ("before", packages), ("upgraded", None), ("rolled-back", packages):
             workers.append(site.worker(packages=version))
             if runs:
                 work_on_all(f"mixed-{name}")
                 stop(workers[-2])
-            runs += site.start("desk"), start_strictly()
+            if version:
+                runs.append(site.start("desk"))
             work_on_all(name)
             assert {run.query("worker") for run in runs} == {workers[-1].process.pid}
 
         notes = ["before", "mixed-upgraded", "upgraded", "mixed-rolled-back", "rolled-back"]
-        for index, run in enumerate(runs):
+        for run, own in zip(runs, [notes, notes[-1:]], strict=True):
             run.signal("job", None)
-            assert result(run) == (own := notes[index // 2 * 2 :])
+            assert result(run) == own
             assert [entry["attempt"] for entry in site.ledger(run) if entry["what"] == "begins"] == [1] * len(own)
             assert not site.events(run, "workflow_task_failed")
 
 
-@pytest.mark.parametrize("packages", [FORMAT_1_RELEASE], indirect=True)
+@pytest.mark.parametrize("packages", [FORMAT_1_RELEASE, PREVIOUS_RELEASE], indirect=True)
 def test_older_workers_leave_newer_runs_alone_and_continue_their_own(processes, address, language, packages):
     with concurrent.futures.ThreadPoolExecutor() as threads, Site(processes, address, language, program="jobs", lease=60) as site:
         # Without a cache, and with a queue for the steps, every task goes through a queue that both versions poll.
         shared, later = f"{site.queue}-shared", f"{site.queue}-later"
         site.options |= {"cache": 0, "queues": [shared]}
-        start_strictly = strict_starter(site)
+        start_own = own_starter(site)
         first = site.worker(packages=packages)
         work(site, older := site.start("desk"), "before", shared)
         stop(first)
@@ -89,20 +90,20 @@ def test_older_workers_leave_newer_runs_alone_and_continue_their_own(processes, 
 
         # Both versions serve.
         old = site.worker(packages=packages, queues=[shared, later])
-        strict = start_strictly()
+        marked = start_own()
         for number in range(3):
-            for run in older, newer, strict:
+            for run in older, newer, marked:
                 work(site, run, f"mixed-{number}", shared)
                 assert run.update("note", "mixed") == number + 1
-            assert newer.query("worker") == strict.query("worker") == new.process.pid
+            assert newer.query("worker") == marked.query("worker") == new.process.pid
         newer.signal("job", {"name": "waits", "queue": later})
         site.await_events(newer, "activity_task_scheduled", 5)
 
         # After the rollback a step, a workflow task, a first task, an update and a query wait ahead of the older run's tasks.
         stop(new)
-        strict.signal("job", {"name": "waits"})
-        unbegun = start_strictly()
-        update, query = threads.submit(strict.update, "note", "waits"), threads.submit(newer.query, "worker")
+        marked.signal("job", {"name": "waits"})
+        unbegun = start_own()
+        update, query = threads.submit(marked.update, "note", "waits"), threads.submit(newer.query, "worker")
         for number in range(3):
             work(site, older, f"rolled-back-{number}", later)
         assert older.query("worker") == old.process.pid
@@ -111,10 +112,10 @@ def test_older_workers_leave_newer_runs_alone_and_continue_their_own(processes, 
 
         again = site.worker(queues=[shared, later])
         assert (update.result(PATIENCE), query.result(PATIENCE)) == (4, again.process.pid)
-        for run, notes in (newer, ["mixed"] * 3), (strict, ["mixed"] * 3 + ["waits"]), (unbegun, []):
+        for run, notes in (newer, ["mixed"] * 3), (marked, ["mixed"] * 3 + ["waits"]), (unbegun, []):
             run.signal("job", None)
             assert result(run) == notes and workers_of(site, run) <= {new.process.pid, again.process.pid}
-        for run, count in (older, 8), (newer, 5), (strict, 4), (unbegun, 0):
+        for run, count in (older, 8), (newer, 5), (marked, 4), (unbegun, 0):
             assert [entry["attempt"] for entry in site.ledger(run) if entry["what"] == "begins"] == [1] * count
             assert not site.events(run, "workflow_task_failed")
         assert "waits for a fix" not in old.err.text

@@ -16,7 +16,7 @@ class Cart:
 
 
 class Shop:
-    def __init__(self, address, is_strict=False):
+    def __init__(self, address, is_strict=True):
         self.address, self.app = address, raftoral.App(uuid.uuid4().hex, strict=is_strict)
         self.carts = self.app.object(self.app.queue, Cart)
 

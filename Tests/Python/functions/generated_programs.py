@@ -8,7 +8,7 @@ from workflow_features.generated_workflows import paths
 
 class Generator:
     def __init__(self, random, has_new_calls=False):
-        """The new calls are those that the SDKs of 0.5.0 lack."""
+        """The new calls are those that the SDKs of former releases lack."""
         self.has_new_calls = has_new_calls
         self.random, self.numbers = random, itertools.count()
 
@@ -18,9 +18,20 @@ class Generator:
             fields["queued"] = self.random.random() < 0.15
         if self.has_new_calls and kind in ("step", "child", "map"):
             fields["large"] = self.random.random() < 0.08
+        if self.has_new_calls and kind in ("step", "saga"):
+            fields["hasId"] = self.random.random() < 0.5
         if self.has_new_calls and kind == "child":
             fields["labelled"] = self.random.random() < 0.5
         return {"kind": kind, "name": f"{kind}{next(self.numbers)}", **fields}
+
+    def program(self):
+        """The whole function may also leave steps behind, for which its return has to wait."""
+        program = self.sequence(2)
+        if self.random.random() < 0.3:
+            steps = [self.node("step", seconds=self.random.random(), stumbles=self.random.randint(0, 1)) for _ in range(2)]
+            left = self.node("unawaited", parts=[self.node("sequence", parts=steps)])
+            program["parts"].insert(self.random.randint(0, len(program["parts"])), left)
+        return program
 
     def sequence(self, depth, is_child=False):
         return self.node("sequence", parts=[self.part(depth, is_child) for _ in range(self.random.randint(1, 3))])
@@ -74,6 +85,8 @@ class Judge:
         match node["kind"]:
             case "step":
                 return node["name"] in self.attempts
+            case "unawaited":
+                return True
             case "race":
                 return any(map(self.is_done, self.winners(node)))
         return all(map(self.is_done, node.get("parts", [])))
@@ -107,6 +120,9 @@ class Judge:
             case "step":
                 return [node["name"], max(self.attempts[node["name"]])]
             case "sleep":
+                return None
+            case "unawaited":
+                assert self.is_done(node["parts"][0]), f"the return has not waited for {node}"
                 return None
             case "signal":
                 return node["name"]

@@ -1,9 +1,11 @@
 """One run's history in memory, with a virtual clock. It gives workflow tasks to the Python SDK without a server or a socket."""
 
+import contextlib
 import contextvars
 import json
 import sys
 from types import SimpleNamespace
+from unittest import mock
 
 import raftoral
 from google.protobuf import json_format, message_factory
@@ -42,11 +44,12 @@ class Decider:
         self.function, self.channel = app._function, self
         self.variables = contextvars.copy_context()
         self.sender = self.version = self.sticky_queue = {}
-        limits = SimpleNamespace(pauses_steps=True, compensates_timeouts=True, history_events=50_000, history_bytes=50 << 20)
+        limits = SimpleNamespace(pauses_steps=True, compensates_timeouts=True, delays_children=True, history_events=50_000, history_bytes=50 << 20)
         self.client = SimpleNamespace(settings=SimpleNamespace(codec=None, store=None), limits=limits)
         self.steps = SimpleNamespace(reserve=ignore, release=ignore, withdraw=ignore, reserved_count=0)
         self.loop = SimpleNamespace(time=lambda: 0)
         self.pace = SimpleNamespace(seconds=lambda _: 0)
+        self.client.channel, self.client.learn_limits = SimpleNamespace(spawn=ignore), ignore
         self.runs = Runs(self, 1)
         # No server could take the report of a failure.
         self.runs.stalls = SimpleNamespace(takes_report=lambda *_: False)
@@ -66,7 +69,9 @@ class Decider:
 
 
 class History:
-    def __init__(self, function, queue):
+    def __init__(self, function, queue, rules=None):
+        """With `rules`, the run begins in a former format."""
+        self.rules = rules
         self.events, self.now, self.started_id = [], 0, 0
         # The open ones by their ids: a step has the id of its event, and a timer also its deadline.
         self.steps, self.timers = {}, {}
@@ -101,7 +106,9 @@ class History:
         events = self.events[self.started_id if decider.runs.cache.entries else 0 :]
         names = {"started_event_id": started_id, "previous_started_event_id": self.started_id, "workflow_execution": {"run_id": RUN_ID}}
         # The SDK tells the server only of a first attempt's failure.
-        decider.runs.take(Task(attempt=2, history={"events": events}, **names), 0)
+        former = self.rules and mock.patch.multiple("raftoral._replay.history", STRICT=self.rules, LENIENT=self.rules)
+        with former or contextlib.nullcontext():
+            decider.runs.take(Task(attempt=2, history={"events": events}, **names), 0)
         if isinstance(decider.outcome, BaseException):
             self.add("workflow_task_failed")
             return decider.outcome
@@ -116,7 +123,8 @@ class History:
         metadata = command.user_metadata if command.HasField("user_metadata") else None
         match kind.removesuffix("_command_attributes"):
             case "schedule_activity_task":
-                self.steps[given.activity_id] = self.add("activity_task_scheduled", activity_id=given.activity_id, input=given.input)
+                fields = {"activity_id": given.activity_id, "input": given.input, "retry_policy": given.retry_policy}
+                self.steps[given.activity_id] = self.add("activity_task_scheduled", **fields)
             case "start_timer":
                 event_id = self.add("timer_started", metadata, timer_id=given.timer_id, start_to_fire_timeout=given.start_to_fire_timeout)
                 self.timers[given.timer_id] = self.now + given.start_to_fire_timeout.seconds, event_id
@@ -130,6 +138,12 @@ class History:
             case "complete_workflow_execution":
                 self.add("workflow_execution_completed", result=given.result)
                 self.is_closed = True
+            case "fail_workflow_execution":
+                self.add("workflow_execution_failed", failure=given.failure)
+                self.is_closed = True
+            case "cancel_workflow_execution":
+                self.add("workflow_execution_canceled")
+                self.is_closed = True
             case _:
                 raise AssertionError(command)
 
@@ -138,11 +152,12 @@ class History:
         return path
 
 
-def decide(history, body, strict=False):
-    """One workflow task on a fresh worker."""
+def decide(history, body, strict=True, **limits):
+    """One workflow task on a fresh worker, whose server has these limits."""
     app = raftoral.App("runs", strict=strict)
     app.function(body, name="work")
     with Decider(app) as decider:
+        vars(decider.client.limits).update(limits)
         return history.decide(decider)
 
 

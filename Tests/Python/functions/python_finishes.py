@@ -15,7 +15,7 @@ from raftoral._worker.rescue import Rescue
 from functions.sealing import Sealing
 
 OPTIONS = json.loads(sys.argv[1])
-app = raftoral.App(OPTIONS["queue"], lease=OPTIONS["lease"], strict=True)
+app = raftoral.App(OPTIONS["queue"], lease=OPTIONS["lease"])
 logging.basicConfig(level=logging.INFO, stream=sys.stdout)
 if not OPTIONS.get("rescues"):
     # A busy machine looks like blocking code.

@@ -8,7 +8,7 @@ import sys
 import raftoral
 
 OPTIONS = json.loads(sys.argv[1])
-app = raftoral.App(OPTIONS["queue"], strict=True)
+app = raftoral.App(OPTIONS["queue"])
 
 
 @app.function

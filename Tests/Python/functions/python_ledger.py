@@ -8,7 +8,7 @@ from dataclasses import dataclass
 import raftoral
 
 OPTIONS = json.loads(sys.argv[1])
-app = raftoral.App("python", lease=OPTIONS["lease"], strict=True)
+app = raftoral.App("python", lease=OPTIONS["lease"])
 
 
 @dataclass

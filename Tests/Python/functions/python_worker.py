@@ -59,7 +59,7 @@ async def echo(value):
 async def branches(ctx, naming):
     async def branch(name):
         await ctx.step(hold, name)
-        calls = ctx.options(name=f"pay-{name}") if naming == "named" else ctx
+        calls = ctx.options(**{"named": {"name": f"pay-{name}"}, "ids": {"id": name}}.get(naming, {}))
         return await calls.step(note if naming == "keyless" else pay, name)
 
     results = await asyncio.gather(*map(branch, "abc"))
@@ -70,9 +70,9 @@ async def branches(ctx, naming):
 @app.function
 async def batches(ctx):
     for batch in "ab", "cd":
-        await asyncio.gather(*(ctx.step(pay, name) for name in batch))
+        await asyncio.gather(*(ctx.options(id=name).step(pay, name) for name in batch))
         await ctx.receive("never", timeout=0.01, default=None)
-    await ctx.step(pay, "e")
+    await ctx.options(id=17).step(pay, "e")
 
 
 async def deep(depth, work):
@@ -230,9 +230,11 @@ async def shapes(ctx):
         raise KeyError("shelf")
 
     seen = [await ctx.step(receipt), await ctx.step(echo, (1, {2: None})), await ctx.step(echo, b"\xff"), await ctx.now(), ctx.uuid(), ctx.random()]
-    assert isinstance(seen[0].at, datetime) and seen[0].amount and seen[1:3] == [[1, {"2": None}], b"\xff"]
+    assert isinstance(seen[0].at, datetime) and seen[0].amount and seen[2] == b"\xff"
+    # The recorded runs of former releases were not strict.
+    assert seen[1] in ((1, {2: None}), [1, {"2": None}])
     errors = []
-    for step in ctx.step(refuse, "no"), ctx.options(attempts=2, backoff=0.01).step(broken):
+    for step in ctx.step(refuse, "no"), ctx.options(attempts=2, backoff=0.01, on_max_attempts="fail").step(broken):
         try:
             await step
         except raftoral.StepFailed as error:
@@ -316,8 +318,8 @@ async def undoes(ctx, kind):
             charges = []
             for name in "ab":
                 undo(pay, f"refund {name}")
-                charges += [] if kind == "unclear" else [ctx.step(pay, name)]
-            await asyncio.gather(*charges, ctx.step(pay, "ship"))
+                charges += [] if kind == "unclear" else [ctx.options(id=name).step(pay, name)]
+            await asyncio.gather(*charges, ctx.options(id="ship").step(pay, "ship"))
             await asyncio.wait_for(ctx.receive("end"), 3600 if kind == "wait" else 0.01)
             raise KeyError("bug")
 
@@ -400,7 +402,7 @@ async def checkout(ctx, kind):
         if kind == "refused late" and not IS_CHANGED:
             await ctx.options(name="ship", backoff=0.01).step(refuse_second_attempt)
         if kind == "unanswered" and not IS_CHANGED:
-            await ctx.options(name="ship", attempts=1).step(int, "an ordinary error")
+            await ctx.options(name="ship", attempts=1, on_max_attempts="fail").step(int, "an ordinary error")
         await ctx.options(name="ship").step(note if IS_CHANGED else refuse, "ship")
 
 
@@ -561,7 +563,8 @@ async def generated(ctx, program):
     """Interprets a tree of generated_programs.py."""
 
     def options(node):
-        return {"name": node["name"], "attempts": 100, "backoff": 0.05, "backoff_max": 1}
+        naming = {"name": "item", "id": node["name"]} if node.get("hasId") else {"name": node["name"]}
+        return naming | {"attempts": 100, "backoff": 0.05, "backoff_max": 1}
 
     def inputs(node):
         return [part | {"cargo": cargo_of(node)} if node.get("large") else part for part in node["parts"]]
@@ -592,6 +595,9 @@ async def generated(ctx, program):
                 return await ctx.receive("never")
             case "cancels":
                 return await ctx.cancel(node["target"])
+            case "unawaited":
+                asyncio.create_task(do(node["parts"][0]))
+                return None
             case "sleep":
                 return await ctx.sleep(node["seconds"])
             case "signal":

@@ -139,13 +139,10 @@ def test_after_a_reset_a_key_stays_with_its_arguments(site, model):
 
 
 @long
-def test_concurrent_runs_need_names_for_their_keys(site):
-    result(named := site.start("branches", script([PAY]), True))
-    assert len(set(keys(site, named))) == 2
-    only(site, strict=True)
-    run = site.start("branches", script([PAY]), False)
-    wait_for("both pause", lambda: sum(bool(one.pause) for one in run.describe().steps) == 2)
-    assert site.effects(run) == []
+@pytest.mark.parametrize("is_named", [True, False])
+def test_concurrent_runs_have_keys_of_their_own(site, is_named):
+    result(run := site.start("branches", script([PAY]), is_named))
+    assert len(set(keys(site, run))) == 2
 
 
 def test_an_approval_counts_only_for_its_call(site):
@@ -650,7 +647,6 @@ def test_each_tool_of_an_inner_agent_has_its_own_key(site):
 def test_an_agent_within_a_step_works_but_gets_no_key(site):
     counts = site.result("chat", [script([call("nest", input=script("Hello"))])], {})
     assert counts == [30 if site.options["framework"] == "pydantic" else 20]
-    only(site, strict=True)
     run = ask(site, [call("nest", input=script([PAY]))])
     assert "would all share one" in await_pause(site, run, "UnknownKey") and site.effects(run) == []
 
@@ -669,6 +665,7 @@ def test_hooks_may_begin_steps(site):
         ({"asks": False}, "pass the option approve"),
         ({"tool_options": {"pya": {"attempts": 1}}}, "['pya']: choose among"),
         ({"tool_options": {"pay": {"name": "x"}}}, "no option name"),
+        ({"tool_options": {"pay": {"id": "x"}}}, "no option id"),
     ],
 )
 def test_a_refusal_precedes_all_effects_and_cannot_be_caught(site, options, remedy):

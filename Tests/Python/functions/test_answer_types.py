@@ -26,7 +26,7 @@ CASES = [(None, int, False), (b"x", str, False), (None, int | None, True), (None
     [*(("python", *case) for case in CASES), *(("typescript", *case) for case in CASES[:3]), ("command", *CASES[0])],
 )
 def test_an_answer_must_fit_the_type_hint(program, address, caller, value, hint, fits):
-    app = raftoral.App(queue := uuid.uuid4().hex, strict=True, lease=120)
+    app = raftoral.App(queue := uuid.uuid4().hex, lease=120)
 
     async def charge() -> hint:
         raise ConnectionError

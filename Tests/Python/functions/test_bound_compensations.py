@@ -43,7 +43,7 @@ def test_the_steps_that_may_have_acted_are_undone_in_reverse_order_with_their_ke
     assert failure(run).message == "declined"
     assert undone(site, run) == [("declined", None), ("hold", 2001), ("charge", 2001), ("reserve", None)]
     found = policies(site, run)
-    assert [found[name] for name in ("charge#1", "undo charge#1", "undo reserve#1")] == [(1, PAUSE, WAIT), (10, PAUSE, WAIT), (10, WAIT)]
+    assert [found[name] for name in ("charge#1", "undo charge#1", "undo reserve#1")] == [(1, PAUSE, WAIT), (43, PAUSE, WAIT), (43, PAUSE, WAIT)]
 
     run = site.start("outlives")
     assert failure(run).message == "sold out"
@@ -120,7 +120,7 @@ def test_a_compensation_pauses_beyond_a_cancellation_unless_the_app_chooses_to_f
     site.worker(choice="fail")
     error = failure(failed := site.start("undoes", "first", "down"))
     assert error.type == "CompensationFailed" and undone(site, failed) == [("first", 2001)]
-    assert policies(site, failed)["undo down#1"] == (10, FAIL, WAIT)
+    assert policies(site, failed)["undo down#1"] == (43, FAIL, WAIT)
 
     assert undone(site, run) == []
     site.open_gate("up")

@@ -18,7 +18,7 @@ pytestmark = needs_raftoral
 
 def release(queue, is_new, case):
     """An app whose function calls one method twice. `case` gives the arguments, and may look at `is_new`."""
-    app = raftoral.App(queue, strict=True)
+    app = raftoral.App(queue)
     logs = app.object(queue, list[int])
 
     async def former(ctx, value, *, note="") -> None:

@@ -3,7 +3,7 @@
 import logging
 from types import SimpleNamespace
 
-from raftoral._errors import LOGGED_ONCE, log
+from raftoral._errors import log
 from raftoral._replay.held_lines import HeldLines
 from raftoral._worker import points
 
@@ -37,11 +37,11 @@ def test_a_run_decides_again_once_its_history_has_doubled():
         assert [table.is_calm(run_id, run) for run in runs] == [False, True]
 
 
-def test_only_a_line_that_is_logged_once_survives_a_wrong_assumption(caplog):
+def test_a_held_line_is_logged_only_after_its_confirmation(caplog):
     caplog.set_level(logging.WARNING)
-    with (lines := HeldLines()):
-        log.warning("each time")
-        log.warning("once", extra=LOGGED_ONCE)
-    assert not caplog.messages
-    lines.release(is_confirmed=False)
-    assert caplog.messages == ["once"]
+    for is_confirmed in False, True:
+        with (lines := HeldLines()):
+            log.warning("held")
+        assert not caplog.messages
+        lines.release(is_confirmed)
+    assert caplog.messages == ["held"]

@@ -3,7 +3,6 @@
 import asyncio
 import collections
 import contextlib
-import inspect
 import itertools
 import random
 from typing import NamedTuple
@@ -43,7 +42,7 @@ class Program(NamedTuple):
 
 
 def new_line(chance, label):
-    kind = chance.choice(["step", "step", "sleep", "sleep", "timeout", "uuid", "uuid", "random", "signal a", "signal a", "signal b"])
+    kind = chance.choice(["step", "item", "item", "sleep", "sleep", "timeout", "uuid", "uuid", "random", "signal a", "signal a", "signal b"])
     has_timer = kind in ("sleep", "timeout") or kind.startswith("signal") and chance.random() < 0.5
     return Line(label, kind, chance.randint(1, 100_000) if has_timer else None)
 
@@ -74,9 +73,7 @@ def move_draw(chance, program):
 
 def release(program, is_strict):
     """Its `seen` has what each line has got, in the order of execution."""
-    # 0.5.0 lacks the option, and must fail this test by its results.
-    options = {"strict": is_strict} if "strict" in inspect.signature(raftoral.App).parameters else {}
-    app, model = raftoral.App("changes", **options), MODELS[program.model]
+    app, model = raftoral.App("changes", strict=is_strict), MODELS[program.model]
 
     def fetch() -> model: ...
 
@@ -86,6 +83,8 @@ def release(program, is_strict):
             match line.kind.split():
                 case ["step"]:
                     return next(iter(await ctx.options(name=line.label).step(fetch)))[1]
+                case ["item"]:
+                    return next(iter(await ctx.options(id=line.label).step(fetch)))[1]
                 case ["signal", name]:
                     return next(iter(await ctx.receive(name, model, timeout=line.seconds)))[1]
                 case ["sleep"]:
@@ -194,13 +193,12 @@ def test_changed_code_sees_what_the_run_has_seen_or_stalls_until_a_rollback(is_s
         changed, touched = edit(chance, program)
         if seed >= PROGRAM_COUNT:
             program, changed, touched = move_draw(chance, program)
-        has_twin = any(one != other and one.kind == other.kind != "step" for one in touched for other in program.lines)
-        # Only a strict app refuses the changes that are right in some programs.
-        if not is_strict and (has_twin or changed.model == "renamed field"):
+        has_twin = any(one != other and one.kind == other.kind not in ("step", "item") for one in touched for other in program.lines)
+        # An app that is not strict accepts a value that loses a part.
+        if not is_strict and changed.model == "renamed field":
             continue
         is_harmless = changed.model in ("first", "optional field") and not has_twin and [one.kind for one in touched] in ([], ["uuid"], ["random"])
         is_harmless &= seed < PROGRAM_COUNT
-        is_harmless |= not is_strict and any(one.kind in ("uuid", "random") for one in touched)
         running, old, new = (release(one, is_strict) for one in (program, program, changed))
         history = History("work", "changes")
         with Decider(running) as decider:

@@ -28,7 +28,8 @@ async def run_all(site, programs, harm):
     async def run(name):
         drawn = random.Random(name)
         async with room, asyncio.timeout(4 * PATIENCE):
-            started = await generated.options(id=name).start(programs[name])
+            limit = {"timeout": 0.2 + 3 * drawn.random()} if drawn.random() < 0.15 else {}
+            started = await generated.options(id=name, **limit).start(programs[name])
             messages = signals(programs[name]) + [None] * (drawn.random() < 0.2)
             for message in drawn.sample(messages, len(messages)):
                 await asyncio.sleep(drawn.random() / 2)
@@ -39,7 +40,7 @@ async def run_all(site, programs, harm):
             try:
                 return await started.result()
             except raftoral.RunFailed as error:
-                assert error.type == "Cancelled" and None in messages, name
+                assert error.type == "Cancelled" and None in messages or error.type == "TimedOut" and limit, name
                 return "cancelled"
 
     async with site.app.connect(site.address, namespace="shop", timeout=PATIENCE):
@@ -57,7 +58,7 @@ async def run_all(site, programs, harm):
 def test_generated_functions_end_rightly_under_faults(processes, language):
     groups, drawn = Groups(processes, 3 if IS_LONG else 1), random.Random(SEED)
     groups.spread("shop", 3)
-    programs = {f"run-{SEED}-{number}": Generator(drawn, has_new_calls=True).sequence(2) for number in range(COUNT)}
+    programs = {f"run-{SEED}-{number}": Generator(drawn, has_new_calls=True).program() for number in range(COUNT)}
     with Site(processes, ",".join(node.address for node in groups.nodes), language, namespace="shop", lease=LEASE) as site:
         (store := site.folder / "store").mkdir()
         site.options |= {"store": store, "limits": True}

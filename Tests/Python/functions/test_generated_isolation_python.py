@@ -33,7 +33,7 @@ def library_settings():
 
 
 def generate(chance, depth, numbers):
-    kind = chance.choice(BLOCKS if depth else ["step", "batch", "unfit"])
+    kind = chance.choice(BLOCKS if depth else ["step", "batch", "unawaited"])
     return [kind, f"{kind} {next(numbers)}", [generate(chance, chance.randrange(depth), numbers) for _ in range(2 * bool(depth))]]
 
 
@@ -41,7 +41,7 @@ def expected(node, who):
     """The effects in any order, each with its tenant."""
     kind, name, parts = node
     inner = [effect for part in parts for effect in expected(part, name if kind == "tenant" else who)]
-    return inner + [(name, who)] * {"step": 1, "unfit": 1, "batch": 2, "generator": 1, "anyio saga": 1, "anyio scope": 3}.get(kind, 0)
+    return inner + [(name, who)] * {"step": 1, "unawaited": 1, "batch": 2, "generator": 1, "anyio saga": 1, "anyio scope": 3}.get(kind, 0)
 
 
 def make_app(ledgers):
@@ -55,9 +55,6 @@ def make_app(ledgers):
     async def act_as(name, number):
         await act([name])
         return number
-
-    async def guess() -> int:
-        return "many"
 
     async def pages(ctx, name):
         try:
@@ -87,11 +84,8 @@ def make_app(ledgers):
                     library_settings()
                     stack.callback((batch := [name, name]).clear)
                     await ctx.step(act, batch)
-                case "unfit":
-                    try:
-                        await ctx.step(guess)
-                    except ValueError:
-                        await ctx.step(act, [name])
+                case "unawaited":
+                    asyncio.create_task(ctx.options(id=name).step(act, [name]))
                 case "tenant":
                     stack.callback(tenant.reset, tenant.set(name))
                 case "generator":

@@ -15,7 +15,7 @@ import pytest
 from hypothesis import strategies as st
 from raftoral._errors import Unfit, Unstorable
 from raftoral._wire import schema as pb
-from raftoral._wire.rules import FORMAT_1, FORMAT_2, STRICT, UNKNOWN
+from raftoral._wire.rules import FORMAT_1, LENIENT, STRICT, UNKNOWN
 
 from functions.generated_values import TEXTS, History, portrait, typed
 from functions.sites import IS_LONG, node_command
@@ -49,7 +49,7 @@ def check_round_trips(*each_rules):
 
 
 def test_a_python_value_comes_back_as_it_was_stored(caplog):
-    check_round_trips(FORMAT_2, STRICT)
+    check_round_trips(LENIENT, STRICT)
     assert not caplog.records
 
 
@@ -80,7 +80,7 @@ def test_each_part_is_as_written_or_as_format_1_reads_it(style):
             value = pydantic.create_model("Box", orders=list[type(value)]).model_construct(orders=[value])
         # A validator of the whole record counts as one: it is idempotent for all fields, or not at all.
         is_idempotent = not style.startswith("whole") or not any(part in (LATER, CENTS) for part in parts.values())
-        for rules in FORMAT_2, STRICT:
+        for rules in LENIENT, STRICT:
             try:
                 packed, history = rules.pack(value, type(value), "it"), History()
             except Unstorable:
@@ -109,7 +109,7 @@ def model_of(fields, is_dataclass):
 def test_a_replay_with_a_changed_model_sees_what_the_run_saw_or_stalls():
     for seed in range(80 * SCALE):
         drawn = random.Random(seed)
-        rules, is_dataclass, history = drawn.choice([FORMAT_2, STRICT]), drawn.random() < 0.5, History()
+        rules, is_dataclass, history = drawn.choice([LENIENT, STRICT]), drawn.random() < 0.5, History()
         fields = {name: drawn.choice([None, 1, "drawn"]) for name in "abc"}
         old = model_of(fields, is_dataclass)
         rows = [{name: drawn.randrange(5, 99) for name in fields if not fields[name] or drawn.random() < 0.5} for _ in range(2)]
@@ -156,7 +156,7 @@ def test_a_value_passes_from_python_through_typescript():
     for_all(st.recursive(leaves, lambda inner: st.lists(inner) | st.dictionaries(TEXTS, inner), max_leaves=6), 60, sent.append)
     lines = node("echo", lines=[STRICT.pack_all([value], "it").SerializeToString().hex() for value in sent])
     for value, line in zip(sent, lines, strict=True):
-        returned = FORMAT_2.unpack(pb.Payloads.FromString(bytes.fromhex(line)), Any, "it")
+        returned = LENIENT.unpack(pb.Payloads.FromString(bytes.fromhex(line)), Any, "it")
         assert json.dumps(returned, sort_keys=True, default=repr) == json.dumps(value, sort_keys=True, default=repr)
 
 

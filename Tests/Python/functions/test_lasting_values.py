@@ -15,9 +15,8 @@ import pydantic
 import pytest
 from pydantic import BaseModel, PrivateAttr, create_model
 from raftoral._errors import Unfit, Unstorable, UsageError
-from raftoral._wire import rules as rules_module
 from raftoral._wire import values
-from raftoral._wire.rules import FORMAT_2, STRICT
+from raftoral._wire.rules import LENIENT, STRICT
 from sqlalchemy import orm
 
 from functions.generated_values import Color, Grade, History, portrait
@@ -51,10 +50,10 @@ def test_what_is_stored_by_number_keeps_its_name_or_stalls(kind):
 
     old = make(("a", "b"))
     edits = [names for count in (2, 3) for names in itertools.permutations("abc", count)]
-    for place, (rules, is_foreign) in itertools.product(PLACES, [(STRICT, False), (STRICT, True), (FORMAT_2, False)]):
+    for place, (rules, is_foreign) in itertools.product(PLACES, [(STRICT, False), (STRICT, True), (LENIENT, False)]):
         _, replay = begin(rules, *place(old, old(5, 7) if kind is tuple else old.b), is_foreign)
         for names in edits:
-            if rules is FORMAT_2 and not {"a", "b"} <= set(names):
+            if rules is LENIENT and not {"a", "b"} <= set(names):
                 continue
             try:
                 read = inner(replay(place(make(names), None)[0]))
@@ -91,7 +90,7 @@ def expiring(cls):
 
 @pytest.mark.parametrize(("cls", "value"), [(date, date.max), (date, "2001-02-03"), (int, 2030)])
 def test_a_value_that_was_accepted_outlasts_its_validator(cls, value):
-    for place, rules, is_foreign in itertools.product(PLACES, [STRICT, FORMAT_2], [False, True]):
+    for place, rules, is_foreign in itertools.product(PLACES, [STRICT, LENIENT], [False, True]):
         hint, expired = expiring(cls)
         seen, replay = begin(rules, *place(hint, value), is_foreign)
         expired.append(True)
@@ -128,7 +127,7 @@ class Tagged:
 
 
 @pytest.mark.parametrize("cls", [Keyed, Tagged])
-@pytest.mark.parametrize("rules", [STRICT, FORMAT_2])
+@pytest.mark.parametrize("rules", [STRICT, LENIENT])
 def test_a_drawn_private_attribute_is_the_same_in_each_replay(cls, rules):
     seen, replay = begin(rules, list[cls], [{}, {}])
     assert [one._key for one in replay()] == [one._key for one in seen]
@@ -136,11 +135,10 @@ def test_a_drawn_private_attribute_is_the_same_in_each_replay(cls, rules):
     assert "hidden" not in str(history.markers)
 
 
-def test_only_a_strict_run_stalls_if_one_field_goes_and_another_comes(caplog, monkeypatch):
-    monkeypatch.setattr(rules_module, "_logged", set())
+def test_only_a_strict_run_stalls_if_one_field_goes_and_another_comes():
     old, new = create_model("Order", legacy=str), create_model("Order", note=(str, ""))
-    _, replay = begin(FORMAT_2, old, old(legacy="a"))
-    assert replay(new) == replay(new) == new() and len(caplog.records) == 1
+    _, replay = begin(LENIENT, old, old(legacy="a"))
+    assert replay(new) == replay(new) == new()
     with pytest.raises(Unfit, match="validation_alias='legacy'"):
         begin(STRICT, old, old(legacy="a"))[1](new)
 
@@ -212,9 +210,7 @@ def test_a_subclass_of_a_scalar_is_a_loss(base):
             STRICT.pack(given, hint, "it")
 
 
-def test_a_field_that_validation_changes_again_is_logged(caplog, monkeypatch):
-    monkeypatch.setattr(rules_module, "_logged", set())
+def test_a_field_that_validation_changes_again_is_read_by_a_lenient_run():
     price = create_model("Price", amount=Annotated[float, pydantic.AfterValidator(lambda amount: round(amount, 2))])
-    packed = FORMAT_2.pack(price(amount=1).model_copy(update={"amount": 10 / 3}), price, "a rounded price")
-    assert FORMAT_2.step_result("it", packed, price, History()).amount == 3.33
-    assert "value.amount" in caplog.text
+    packed = LENIENT.pack(price(amount=1).model_copy(update={"amount": 10 / 3}), price, "a rounded price")
+    assert LENIENT.step_result("it", packed, price, History()).amount == 3.33

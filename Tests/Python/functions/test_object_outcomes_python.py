@@ -17,7 +17,7 @@ pytestmark = needs_raftoral
 
 @pytest.fixture
 def shop(address):
-    return Shop(address, is_strict=True)
+    return Shop(address)
 
 
 def stall(shop, function, caplog, words):
@@ -136,7 +136,7 @@ def test_a_query_of_a_paused_run_raises(shop, processes):
     shop.run(work)
 
 
-@pytest.mark.parametrize(("is_strict", "name"), [(False, "RaftoralKey"), (True, "WorkflowId")])
+@pytest.mark.parametrize(("is_strict", "name"), [(True, "RaftoralKey"), (False, "WorkflowId")])
 def test_a_reserved_attribute_stalls(address, caplog, is_strict, name):
     shop = Shop(address, is_strict)
 

@@ -3,6 +3,7 @@
 import itertools
 
 import pytest
+from raftoral._wire.rules import FORMAT_2, LENIENT, STRICT
 
 from functions.memory_history import History, decide
 
@@ -16,20 +17,20 @@ STALLS = [("patched", "old"), ("patched", "removed"), ("old", "deprecated"), ("r
 CONTINUES = [*itertools.pairwise(PRICES), ("deprecated", "patched"), ("deprecated", "deprecated")]
 
 
-@pytest.mark.parametrize("strict", [False, True])
+@pytest.mark.parametrize("rules", [STRICT, LENIENT, FORMAT_2], ids=lambda rules: str(rules.flags))
 @pytest.mark.parametrize("stages", STALLS + CONTINUES, ids="-".join)
-def test_a_strict_run_keeps_its_value_or_stalls(stages, strict):
-    history, prices = History("work", "runs"), set()
+def test_a_new_run_keeps_its_value_or_stalls(stages, rules):
+    history, prices = History("work", "runs", rules), set()
 
     def deploy(stage):
         async def work(ctx):
             prices.add(PRICES[stage](ctx))
             await ctx.receive("go")
 
-        return decide(history, work, strict)
+        return decide(history, work)
 
     assert deploy(stages[0]) is None
     error = deploy(stages[1])
-    assert "patch 'tax'" in str(error) if strict and stages in STALLS else error is None
+    assert "patch 'tax'" in str(error) if rules is not FORMAT_2 and stages in STALLS else error is None
     assert stages in STALLS or len(prices) == 1
     assert deploy(stages[0]) is None

@@ -33,18 +33,20 @@ def history():
 
 
 @pytest.mark.parametrize("strict", [True, False])
-def test_a_run_keeps_its_strictness_and_stalls_at_an_unknown_flag(history, strict):
+def test_a_run_follows_its_recorded_format_and_stalls_at_an_unknown_one(history, strict):
     async def work(ctx):
         await ctx.sleep(len(history.events))
 
-    assert decide(history, work, strict) is None and flags(history) == [2, 1000][: 1 + strict]
-    assert ("sleep-1 of 3 s" in str(decide(history, work, not strict))) == strict
-    flags(history).append(3)
+    assert decide(history, work, strict) is None and flags(history) == [3, 1000][: 1 + strict]
+    assert "sleep-1 of 3 s" in str(decide(history, work, not strict))
+    flags(history)[:] = [2]
+    assert decide(history, work) is None
+    flags(history)[:] = [4]
     assert "a newer SDK" in str(decide(history, work))
 
 
-@pytest.mark.parametrize("number", [1, 2])
-def test_both_formats_draw_the_same_and_format_1_writes_nothing_new(history, number):
+@pytest.mark.parametrize("number", [1, 2, 3])
+def test_all_formats_draw_the_same_and_format_1_writes_nothing_new(history, number):
     drawn = []
 
     async def work(ctx):
@@ -57,7 +59,7 @@ def test_both_formats_draw_the_same_and_format_1_writes_nothing_new(history, num
     history.complete("int#1", payloads(0))
     assert decide(history, work) is None and drawn[1] == uuid.uuid5(uuid.UUID(RUN_ID), "uuid-2")
     has_marker = any(event.HasField("marker_recorded_event_attributes") for event in history.events)
-    assert (*history.timers, has_marker, len(summaries(history))) == {1: ("sleep-1", False, 0), 2: ("receive paid-1", True, 1)}[number]
+    assert (*history.timers, has_marker, len(summaries(history))) == (("sleep-1", False, 0) if number == 1 else ("receive paid-1", True, 1))
 
 
 def test_a_signal_that_never_fitted_stays_aside_and_one_that_was_read_stalls(history):
@@ -89,7 +91,7 @@ def test_a_pause_that_another_server_has_made_a_failure_stalls(history):
     assert "should pause" in str(decide(history, work))
 
 
-def test_a_strict_run_replays_the_steps_that_a_limit_has_held_back(history, monkeypatch):
+def test_a_run_replays_the_steps_that_a_limit_has_held_back(history, monkeypatch):
     monkeypatch.setattr("raftoral._worker.decisions.OPEN_WORK_COUNT_MAX", 2)
     names = ["\ud83c", "\\ud83c", "x" * 1200 + "a" + "x" * 50, "x" * 1200 + "b" + "x" * 50, "ü" * 500]
 
@@ -97,7 +99,7 @@ def test_a_strict_run_replays_the_steps_that_a_limit_has_held_back(history, monk
         await asyncio.gather(*(ctx.options(name=name).step(int) for name in names))
 
     for _ in names:
-        assert decide(history, work, strict=True) is None
+        assert decide(history, work) is None
         history.complete(step_id := next(iter(history.steps)), payloads(0))
         assert len(step_id.encode()) <= 1000 and step_id.endswith("#1")
     assert decide(history, work) is None and history.is_closed
@@ -150,7 +152,7 @@ def test_a_python_without_a_private_part_is_refused(monkeypatch):
 
 
 def test_the_time_follows_the_skipped_clock_and_a_scope_of_anyio_ends_a_step(durable):
-    app, tenant = raftoral.App("runs", strict=True), contextvars.ContextVar("tenant")
+    app, tenant = raftoral.App("runs"), contextvars.ContextVar("tenant")
 
     @app.function
     async def work(ctx):
@@ -166,7 +168,7 @@ def test_the_time_follows_the_skipped_clock_and_a_scope_of_anyio_ends_a_step(dur
 
 
 def test_gathered_steps_and_their_compensations_have_the_variables_of_their_calls(durable):
-    app, tenant, seen = raftoral.App("runs", strict=True), contextvars.ContextVar("tenant"), []
+    app, tenant, seen = raftoral.App("runs"), contextvars.ContextVar("tenant"), []
 
     def note(name: str) -> str:
         seen.append((name, tenant.get()))
@@ -233,8 +235,8 @@ def test_a_block_uses_its_own_connection(processes, address):
 
 @needs_raftoral
 @pytest.mark.parametrize("change", ["draw", "wait", "length"])
-def test_a_repair_ends_the_stall_of_a_strict_run(processes, address, change):
-    app, changes = raftoral.App(f"repaired-{change}", strict=True), []
+def test_a_repair_ends_the_stall_of_a_changed_run(processes, address, change):
+    app, changes = raftoral.App(f"repaired-{change}"), []
 
     @app.function
     async def work(ctx):
@@ -260,7 +262,7 @@ def test_a_repair_ends_the_stall_of_a_strict_run(processes, address, change):
 
 
 def test_a_step_cannot_change_how_its_function_rounds(address):
-    app = raftoral.App("rounds", strict=True, on_max_attempts="fail")
+    app = raftoral.App("rounds", on_max_attempts="fail")
 
     def price() -> str:
         decimal.getcontext().rounding = decimal.ROUND_UP

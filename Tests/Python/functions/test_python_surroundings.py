@@ -9,6 +9,7 @@ import uuid
 import pydantic
 import pytest
 import raftoral
+from raftoral._wire.rules import FORMAT_2, LENIENT, STRICT
 
 from functions.memory_history import RUN_ID, Decider, History, decide, flags, payloads
 from functions.sites import Site
@@ -26,7 +27,7 @@ async def result_of(app, work, address):
 
 @pytest.mark.parametrize("strict", [True, False])
 def test_a_step_rounds_as_its_program_has_chosen(address, strict):
-    app = raftoral.App(f"rounding-{strict}", strict=strict, on_max_attempts="fail")
+    app = raftoral.App(f"rounding-{strict}", strict=strict)
 
     def meddle():
         decimal.getcontext().rounding = decimal.ROUND_DOWN
@@ -37,7 +38,7 @@ def test_a_step_rounds_as_its_program_has_chosen(address, strict):
         return [rounded(), await ctx.step(rounded)]
 
     with decimal.localcontext(rounding=decimal.ROUND_HALF_UP):
-        assert asyncio.run(result_of(app, work, address)) == ["10.13" if strict else "10.12", "10.13"]
+        assert asyncio.run(result_of(app, work, address)) == ["10.13", "10.13"]
 
 
 def test_format_1_shares_no_variables_between_function_and_step():
@@ -62,7 +63,8 @@ class Answer(pydantic.BaseModel):
 
 
 @pytest.mark.parametrize(("hint", "value"), [(Answer, {"count": "many"}), (int, "many"), (list[int], [None])])
-def test_code_catches_a_result_that_never_fitted_in_each_replay(address, hint, value):
+def test_a_stored_run_catches_a_result_that_never_fitted_in_each_replay(address, monkeypatch, hint, value):
+    monkeypatch.setattr("raftoral._replay.history.STRICT", FORMAT_2)
     app = raftoral.App(f"unfit-{uuid.uuid4()}")
 
     def ask() -> hint:
@@ -85,7 +87,7 @@ def test_code_catches_a_result_that_never_fitted_in_each_replay(address, hint, v
     assert asyncio.run(result_of(app, work, address)) == [1, 1]
 
 
-def test_a_caught_result_stalls_code_that_it_fits():
+def test_a_caught_result_stalls_code_that_it_fits_and_a_new_run_catches_none():
     def reading(hint):
         def ask() -> hint: ...
 
@@ -96,32 +98,33 @@ def test_a_caught_result_stalls_code_that_it_fits():
 
         return work
 
-    decide(history := History("work", "runs"), reading(int))
     (result := payloads("many")).payloads[0].metadata["raftoral-notes"] = b'{"unfit":true}'
-    history.complete("ask#1", result)
+    new, history = History("work", "runs", LENIENT), History("work", "runs", FORMAT_2)
+    for one in new, history:
+        decide(one, reading(int))
+        one.complete("ask#1", result)
+    assert "does not fit its type hint" in str(decide(new, reading(int)))
     assert decide(history, reading(int)) is None
     assert "restore the former" in str(decide(history, reading(str)))
     assert decide(history, reading(int)) is None
 
 
-@pytest.mark.parametrize("strict", [True, False])
+@pytest.mark.parametrize("rules", [STRICT, LENIENT, FORMAT_2], ids=lambda rules: str(rules.flags))
 @pytest.mark.parametrize(("old", "new"), [("a.", ".a"), (".a", "a."), ("a.b", ".ab"), ("ab.", "a.b"), ("a.b.", ".b.a")])
-def test_moved_draws_keep_their_values_unless_they_cross_or_the_run_is_strict(old, new, strict):
-    history, drawn = History("work", "runs"), {old: {}, new: {}}
+def test_moved_draws_stall_until_a_rollback(old, new, rules):
+    history = History("work", "runs", rules)
 
     def following(lines):
         async def work(ctx):
             for line in lines:
-                drawn[lines][line] = await ctx.sleep(1) if line == "." else ctx.uuid()
+                await ctx.sleep(1) if line == "." else ctx.uuid()
             await ctx.receive("end")
 
         return work
 
-    while decide(history, following(old), strict) is None and history.timers:
+    while decide(history, following(old)) is None and history.timers:
         history.fire()
-    for _ in range(2):
-        error = decide(history, following(new))
-        assert "ctx.uuid()" in str(error) if strict or new == ".b.a" else error is None and drawn[new] == drawn[old]
+    assert "ctx.uuid()" in str(decide(history, following(new)))
     assert decide(history, following(old)) is None
 
 

@@ -48,7 +48,7 @@ def test_an_export_replays_and_shows_changed_code(site):
     for run in runs:
         result(run)
     # A run that spans an upgrade must also keep its keys.
-    assert site.ledger(paid)[-1]["key"] == str(uuid.uuid5(uuid.UUID(paid._run_id), "pay#5"))
+    assert site.ledger(paid)[-1]["key"] == str(uuid.uuid5(uuid.uuid5(uuid.UUID(paid._run_id), "id pay"), "17"))
     text = site.command("export", "--out", "-", "--query", f"TaskQueue = '{site.queue}'")
     assert replay(site, text.replace("\n", "\r\n"), "utf-16") > len(runs) and "TMPRL1100" in replay(site, text, changed=False)
     if "record" in VARIANTS and not (path := FOLDER / f"{site.language}-{NEWEST_FORMAT}.jsonl.xz").exists():

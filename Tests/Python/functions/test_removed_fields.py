@@ -8,7 +8,7 @@ import pytest
 from pydantic import create_model
 from raftoral._errors import Unfit
 from raftoral._wire import values
-from raftoral._wire.rules import FORMAT_2, STRICT
+from raftoral._wire.rules import LENIENT, STRICT
 from typing_extensions import TypedDict
 
 from functions import memory_history
@@ -40,7 +40,7 @@ def test_a_removed_field_stalls_until_it_is_retired(kind):
         packed = values.pack(value) if is_foreign else STRICT.pack(value, holder[old], "it")
         with pytest.raises(Unfit, match="discount"):
             replayed(STRICT, packed, holder[old], holder[new])
-        assert replayed(FORMAT_2, packed, holder[old], holder[new]) == rest
+        assert replayed(LENIENT, packed, holder[old], holder[new]) == rest
         if kind != "tuple":
             assert replayed(STRICT, packed, holder[new], holder[new]) == rest
         if kind != "typed":

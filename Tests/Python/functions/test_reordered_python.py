@@ -198,7 +198,7 @@ def test_an_attempt_on_a_worker_with_another_order_is_not_repeated(program, monk
             find(runs, task, then)
 
     monkeypatch.setattr(Runs, "find_step", find_by_replay)
-    app, done = raftoral.App("runs", strict=True), []
+    app, done = raftoral.App("runs"), []
 
     @app.function
     async def work(ctx):

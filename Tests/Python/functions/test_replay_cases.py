@@ -1,6 +1,7 @@
 """Conformance cases: what a function sees. A number in a name is that of the case, which all SDKs share."""
 
 import itertools
+import uuid
 
 import pytest
 import raftoral
@@ -23,6 +24,10 @@ def halt(site, run, kind):
     return site.stall(run).message if "reference" in VARIANTS else await_pause(site, run, kind)
 
 
+def key(run, name):
+    return str(uuid.uuid5(uuid.UUID(run._run_id), name))
+
+
 def only_python(site):
     if site.language != "python":
         pytest.skip("only Python has this")
@@ -38,15 +43,21 @@ def test_01_branches_that_repeat_a_name_get_their_own_results(site):
     assert result(run) == ["a", "b", "c"] and len(site.effects()) == 9
 
 
-def test_01_a_key_that_depends_on_the_order_of_results_is_refused(site):
+def test_01_only_the_first_step_of_a_name_has_a_key_without_an_id(site):
     site.worker()
-    for name in "abc":
-        site.open_gate(name)
-    assert "name each such step" in failure(site.start("branches", "repeated")).message
-    # Promises do not tell their branch, so there the mistake shows only when the name repeats.
-    assert sum("key" in entry for entry in site.ledger()) <= (site.language == "typescript")
+    site.open_gate("b")
+    run = site.start("branches", "repeated")
+    site.await_effect("b")
+    site.open_gate("a")
+    assert "only the first step of a name" in halt(site, run, "UnknownKey")
+    assert [(entry["what"], entry["key"]) for entry in site.ledger() if "key" in entry] == [("b", key(run, "pay#1"))]
+
+
+def test_01_a_key_follows_from_the_run_the_name_and_the_id_in_each_language(site):
+    site.worker()
     result(run := site.start("batches"))
-    assert len({entry["key"] for entry in site.ledger(run)}) == 5
+    keys = {entry["what"]: entry["key"] for entry in site.ledger(run)}
+    assert keys == {what: str(uuid.uuid5(uuid.UUID(key(run, "id pay")), id)) for what, id in zip("abcde", [*"abcd", "17"], strict=True)}
 
 
 @pytest.mark.parametrize("sealed", [False, True])
@@ -69,12 +80,14 @@ def test_03_wait_keeps_its_order_and_bare_coroutines_are_refused(site):
     assert "create_task" in site.stall(site.start("mistaken", "as_completed")).message
 
 
-def test_04_losers_take_no_signal_and_keep_no_run_open(site):
+def test_04_losers_take_no_signal_and_only_their_steps_keep_a_run_open(site):
     site.worker()
     run = site.start("losers")
     site.await_effect("loser begins")
     run.signal("late", "kept")
-    assert result(run) == ["nothing", "kept", 3]
+    site.await_events(run, "timer_started", 3)
+    site.open_gate("loser")
+    assert result(run) == ["nothing", "kept", 3] and site.effects() == ["loser begins", "loser ends"]
 
 
 @pytest.mark.parametrize("sealed", [False, True])

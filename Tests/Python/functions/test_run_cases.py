@@ -239,7 +239,7 @@ def test_a_schedule_has_arguments_and_keeps_its_pause(connect, server):
     wait_for("a run with the key", lambda: app.limited.count(where={"RaftoralKey": "grace"}))
 
 
-def test_a_lax_app_reads_steps_and_schedules_on_any_server(connect):
+def test_an_app_reads_steps_and_schedules_on_any_server(connect):
     app = connect(strict=False)
     app.ask("serve")
     run = app.pay.start(2)

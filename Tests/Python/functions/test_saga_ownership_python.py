@@ -6,8 +6,11 @@ import random
 
 import pytest
 from raftoral import Failed, StepFailed
+from raftoral._wire.rules import FORMAT_2, LENIENT, STRICT
 
 from functions.memory_history import History, decide, payloads
+
+in_each_format = pytest.mark.parametrize("rules", [STRICT, LENIENT, FORMAT_2], ids=lambda rules: str(rules.flags))
 
 
 def act(*_):
@@ -18,10 +21,10 @@ def bound(saga, name):
     return saga.options(name=name, undo=act).step(act)
 
 
-def play(work, strict=True, seed=None):
+def play(work, rules=None, seed=None):
     """The steps in the order of their ends, and then any stall. Without a seed, timers come first."""
-    history, ended, chance = History("work", "runs"), [], random.Random(seed)
-    while not (error := decide(history, work, strict)) and not history.is_closed:
+    history, ended, chance = History("work", "runs", rules), [], random.Random(seed)
+    while not (error := decide(history, work)) and not history.is_closed:
         if history.timers and (not history.steps or seed is None or chance.random() < 0.5):
             history.fire()
             continue
@@ -59,21 +62,21 @@ def pooled(failing, is_lazy, is_nested=False, patience=None):
     return work
 
 
-@pytest.mark.parametrize("strict", [False, True])
-def test_a_shared_consumer_leaves_exactly_the_steps_of_the_sagas_that_succeed(strict):
+@in_each_format
+def test_a_shared_consumer_leaves_exactly_the_steps_of_the_sagas_that_succeed(rules):
     for seed in range(40):
         chance, is_lazy = random.Random(seed), seed % 2
         failing = chance.sample("bc" if is_lazy else "abc", chance.randint(1, 2))
-        ended = play(pooled(failing, is_lazy, chance.random() < 0.5, chance.choice([None, 1, 2])), strict, seed)
+        ended = play(pooled(failing, is_lazy, chance.random() < 0.5, chance.choice([None, 1, 2])), rules, seed)
         for name in "abc":
             own = [step for step in ended if step in (name, f"undo {name}")]
             assert own in ([[], [name, f"undo {name}"]] if name in failing else [[name]]), (seed, ended)
         assert {step.removeprefix("undo ") for step in ended} <= set("abc"), seed
 
 
-@pytest.mark.parametrize("strict", [False, True])
-def test_a_failing_saga_does_not_cancel_a_consumer_that_serves_others(strict):
-    first, stall = play(pooled("a", is_lazy=True), strict)
+@in_each_format
+def test_a_failing_saga_does_not_cancel_a_consumer_that_serves_others(rules):
+    first, stall = play(pooled("a", is_lazy=True), rules)
     assert first == "a" and "consume" in stall and "before the saga" in stall
 
 
@@ -141,8 +144,8 @@ def test_a_failing_saga_stops_its_own_branches_and_lets_them_clean_up(is_wrapped
     assert play(work) == ["clean", "charge", "undo charge"]
 
 
-@pytest.mark.parametrize("strict", [False, True])
-def test_the_code_says_which_saga_encloses_which(strict):
+@in_each_format
+def test_the_code_says_which_saga_encloses_which(rules):
     def nested(begin):
         async def work(ctx):
             with contextlib.suppress(Failed):
@@ -151,7 +154,7 @@ def test_the_code_says_which_saga_encloses_which(strict):
                         await bound(inner, "a")
                     raise Failed("sold out")
 
-        return play(work, strict)
+        return play(work, rules)
 
     assert nested(lambda _, saga: saga.saga()) == ["a", "undo a"]
     assert nested(lambda ctx, _: ctx.saga(detached=True)) == ["a"]

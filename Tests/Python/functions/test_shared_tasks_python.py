@@ -2,21 +2,22 @@
 
 import asyncio
 import contextlib
+import uuid
 
 import anyio
 import pytest
 import raftoral
 from raftoral._wire import values
 
-from functions.memory_history import Decider, History, decide
+from functions.memory_history import RUN_ID, Decider, History, decide
 
 
 def act(item) -> None: ...
 
 
 def keyed_ids(work, order):
-    """Runs the updates a and b, whose steps end in this order. Gives the id of each item's step, or None if it has no key."""
-    app, history, contexts, ids = raftoral.App("runs", strict=True), History("work", "runs"), [], {}
+    """Runs the updates a and b, whose steps end in this order. Gives the place and the key of each item's step."""
+    app, history, contexts, ids = raftoral.App("runs"), History("work", "runs"), [], {}
 
     @app.function(name="work")
     async def _(ctx):
@@ -32,33 +33,31 @@ def keyed_ids(work, order):
         history.apply = lambda command: command.HasField("protocol_message_command_attributes") or apply(command)
         for _ in range(8):
             assert history.decide(decider) is None
-            ids |= {step.call[1][0]: step.id if step.has_key else None for step in contexts[-1]._run.open.values()}
+            ids |= {step.call[1][0]: (step.id, step.key) for step in contexts[-1]._run.open.values()}
             for step_id in sorted(history.steps, key=lambda one: order.find(one[0])):
                 history.complete(step_id, values.pack(None))
     return ids
 
 
-@pytest.mark.parametrize("is_lazy", [True, False])
-def test_the_key_of_queued_work_does_not_depend_on_which_update_came_first(is_lazy):
+def test_the_key_of_queued_work_does_not_depend_on_which_update_came_first():
     def work(ctx):
         async def consume():
             for _ in "ab":
                 item, done = await queue.get()
-                done.set_result(await ctx.options(name=f"charge-{item}").step(act, item))
+                done.set_result(await ctx.options(name="charge", id=item).step(act, item))
 
         async def pay(item):
             await ctx.step(act, "check")
-            consumers[:] = consumers or [asyncio.create_task(consume())]
             queue.put_nowait((item, done := asyncio.Future()))
             await done
 
-        queue, consumers = asyncio.Queue(), [] if is_lazy else [asyncio.create_task(consume())]
+        queue = asyncio.Queue()
+        asyncio.create_task(consume())
         return pay
 
     first, second = keyed_ids(work, "ab"), keyed_ids(work, "ba")
-    for item in "ab":
-        assert len({first[item], second[item]} - {None}) == 1
-        assert is_lazy or first[item] == second[item]
+    assert first["a"][0] == second["b"][0] == "charge#1"
+    assert None is not first["a"][1] == second["a"][1] != first["b"][1] == second["b"][1]
 
 
 @pytest.mark.parametrize("join", ["await", "gather", "group", "anyio"])
@@ -80,13 +79,14 @@ def test_the_branches_of_a_handler_keep_their_keys(join):
 
         return pay
 
-    assert keyed_ids(work, "ab").items() >= {"a": "a/charge#1", "b": "b/charge#1"}.items()
+    found = keyed_ids(work, "ab")
+    assert [found[item] for item in "ab"] == [(place, str(uuid.uuid5(uuid.UUID(RUN_ID), place))) for place in ("a/charge#1", "b/charge#1")]
 
 
 @pytest.mark.parametrize("limiter", [asyncio.Semaphore, anyio.CapacityLimiter])
 @pytest.mark.parametrize("is_tie", [False, True])
 def test_a_timeout_ends_the_work_that_waits_for_a_limiter(limiter, is_tie):
-    app, history = raftoral.App("runs", strict=True), History("work", "runs")
+    app, history = raftoral.App("runs"), History("work", "runs")
 
     @app.function
     async def work(ctx):
@@ -127,8 +127,8 @@ def test_a_group_begins_no_work_while_its_timeout_waits_for_a_step(covers_group,
 
     history = History("work", "runs")
     for event in history.fire, history.fire, lambda: history.complete("act#1", values.pack(None)):
-        assert decide(history, work, True) is None
+        assert decide(history, work) is None
         event()
-    assert decide(history, work, True) is None
+    assert decide(history, work) is None
     assert list(history.steps) == ([] if covers_group else ["late#1"])
     assert history.is_closed == covers_group

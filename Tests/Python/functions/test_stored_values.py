@@ -18,9 +18,9 @@ import pytest
 import sqlmodel
 from pydantic import BaseModel, Field, create_model
 from raftoral._errors import Unfit, Unstorable, UsageError
-from raftoral._wire import codec, rules, values
+from raftoral._wire import codec, names, rules, values
 from raftoral._wire import schema as pb
-from raftoral._wire.rules import FORMAT_1, FORMAT_2, STRICT
+from raftoral._wire.rules import FORMAT_1, LENIENT, STRICT
 
 from functions.generated_values import Grade, History, Row, portrait
 from functions.sites import node_command
@@ -125,19 +125,10 @@ def test_a_hint_converts_as_it_says(value, hint, expected):
     ({Decimal("0.1"): 1}, dict[float, int], "the key Decimal('0.1') of value is of the type Decimal"),
     ({"a": 1}, Annotated[dict[int, int], Field(min_length=1)], "the key 'a' of value is refused"),
 ])  # fmt: skip
-def test_a_loss_is_refused_by_a_strict_app_and_logged_once_by_another(value, hint, words, caplog):
+def test_a_loss_is_refused_only_by_a_strict_app(value, hint, words):
     with pytest.raises(Unstorable) as raised:
         stored(value, hint)
-    packed = [FORMAT_2.pack(value, hint, words) for _ in range(2)]
-    assert words in str(raised.value) and len(caplog.records) == 1 and caplog.text.count(words) == 2
-    assert "hidden" not in f"{packed}{caplog.text}{raised.value}"
-
-
-def test_the_log_of_losses_is_bounded(monkeypatch, caplog):
-    monkeypatch.setattr(rules, "_logged", set())
-    monkeypatch.setattr(rules, "LOGGED_LOSS_COUNT_MAX", 2)
-    assert [stored({key: Decimal(1)}, Any, FORMAT_2) for key in "abc"] == [{key: "1"} for key in "abc"]
-    assert len(caplog.records) == 2
+    assert words in str(raised.value) and "hidden" not in f"{LENIENT.pack(value, hint, words)}{raised.value}"
 
 
 def test_each_app_refuses_what_json_cannot_hold():
@@ -145,7 +136,7 @@ def test_each_app_refuses_what_json_cannot_hold():
     secret = create_model("Key", key=pydantic.SecretStr)(key="a")
     for value, words in ({"a": [Socket()]}, r"value\.a\[0\]"), (secret, r"value\.key.*secret"), (cycle, "circular.*an id"):
         with pytest.raises(Unstorable, match=words):
-            stored(value, Any, FORMAT_2)
+            stored(value, Any, LENIENT)
 
 
 def test_a_row_comes_back_from_a_database_unless_it_has_expired():
@@ -186,10 +177,10 @@ def test_an_unreadable_hint_is_refused_before_the_call(hint):
     def connect() -> hint: ...
 
     with pytest.raises(UsageError, match="connect"):
-        FORMAT_2.result_hint(connect)
+        LENIENT.result_hint(connect)
 
 
-@pytest.mark.parametrize("chosen", [FORMAT_2, STRICT])
+@pytest.mark.parametrize("chosen", [LENIENT, STRICT])
 def test_a_changed_union_never_gives_another_member(chosen):
     def read(hint):
         old, new = (create_model("Answer", of=one) for one in (Approved | Declined, hint))
@@ -202,8 +193,8 @@ def test_a_changed_union_never_gives_another_member(chosen):
 
 
 def test_only_a_strict_app_refuses_a_renamed_class_and_json_that_fits_two_classes():
-    assert stored(Declined("a"), Approved | Declined, FORMAT_2, Approved | Refused) == Refused("a")
-    assert FORMAT_2.unpack(values.pack({"id": "a"}), Approved | Declined, "it") == Approved("a")
+    assert stored(Declined("a"), Approved | Declined, LENIENT, Approved | Refused) == Refused("a")
+    assert LENIENT.unpack(values.pack({"id": "a"}), Approved | Declined, "it") == Approved("a")
     with pytest.raises(Unfit, match="other types"):
         stored(Declined("a"), Declined, STRICT, Refused)
     with pytest.raises(Unfit, match="fits both"):
@@ -225,17 +216,17 @@ def test_the_readers_rules_hold_for_a_value_that_has_not_passed_them():
     checked = make_dataclass("Checked", [("age", positive)])
     for value, hint in (checked(-1), checked), (Cat(age=-1), create_model("Cat", __module__="other", age=positive)):
         with pytest.raises(Unfit, match="value.age"):
-            FORMAT_2.unpack(FORMAT_2.pack_all([value], "it"), hint, "it")
+            LENIENT.unpack(LENIENT.pack_all([value], "it"), hint, "it")
 
 
 def test_encoded_bytes_of_another_class_are_decoded_once():
     sent, received = (create_model(name, content=pydantic.Base64Bytes) for name in ("Sent", "Received"))
-    assert FORMAT_2.unpack(FORMAT_2.pack_all([sent(content="YWJjZA==")], "it"), received, "it").content == b"abcd"
+    assert LENIENT.unpack(LENIENT.pack_all([sent(content="YWJjZA==")], "it"), received, "it").content == b"abcd"
 
 
 def test_the_bug_of_a_validator_is_not_taken_for_an_unfit_value():
     with pytest.raises(UsageError, match="Fix the validator") as raised:
-        FORMAT_2.unpack(values.pack(1), Annotated[int, pydantic.AfterValidator(len)], "it")
+        LENIENT.unpack(values.pack(1), Annotated[int, pydantic.AfterValidator(len)], "it")
     assert not isinstance(raised.value, Unfit)
 
 
@@ -246,14 +237,14 @@ def test_a_pin_does_not_grow_with_a_list():
 
 @pytest.mark.parametrize("notes", [b"{", b"[]", b'{"root":7}', b'{"shapes":[0,["new"]],"root":1}', b'{"forms":[[["b"],"number"]]}'])
 def test_malformed_notes_do_not_fit(notes):
-    (packed := values.pack({"a": 1})).payloads[0].metadata[values.NOTES_KEY] = notes
+    (packed := values.pack({"a": 1})).payloads[0].metadata[names.NOTES_KEY] = notes
     with pytest.raises(Unfit):
-        FORMAT_2.unpack(packed, Any, "it")
+        LENIENT.unpack(packed, Any, "it")
 
 
 def test_the_data_has_aliases_and_its_digest_is_that_of_format_1():
     parameters, args = values.Parameters(lambda *_: None), [Priced(amount_cents=5), Named(fullName="a")]
-    old, new = (one.pack_arguments(parameters, args, {}, "it") for one in (FORMAT_1, FORMAT_2))
+    old, new = (one.pack_arguments(parameters, args, {}, "it") for one in (FORMAT_1, LENIENT))
     assert [json.loads(one.data) for one in new.payloads] == [{"amountCents": 5, "amount_cents": 5}, {"fullName": "a"}]
     assert [values.take(payload, type(one)) for payload, one in zip(new.payloads, args, strict=True)] == args
     assert rules.has_notes(new) and not rules.has_notes(old)
@@ -266,7 +257,7 @@ def test_notes_and_pins_pass_a_codec_that_drops_metadata(label):
         return lambda payloads: [pb.Payload(metadata={"encoding": encoding}, data=one.data[::-1]) for one in payloads]
 
     packed = STRICT.pack(Declined("hidden"), Approved | Declined, "it")
-    marker = pb.RecordMarkerCommandAttributes(marker_name=rules.PIN_MARKER, details={"value": packed})
+    marker = pb.RecordMarkerCommandAttributes(marker_name=names.PIN_MARKER, details={"value": packed})
     asyncio.run(codec.convert(marker, reverse(label)))
     assert "hidden" not in str(marker) and "Declined" not in str(marker)
     asyncio.run(codec.convert(marker, reverse(b"json/plain")))

@@ -70,6 +70,8 @@ class Run(RunState):
     # Whether release 0.5 may have run with its keys. Its format cannot tell, because a reset may change that.
     may_have_old_keys = True
     is_cancel_requested = has_timeout = False
+    # The cancellation has come while its return waited for open work.
+    is_return_cancelled = False
     # Its last events are a forecast, which the server has yet to confirm.
     is_assuming = has_read_clock = False
     # In this workflow task, the code has read something that no forecast has.
@@ -228,7 +230,7 @@ class Run(RunState):
 
     def cancel_function(self) -> None:
         if not self.main.cancel() and self.has_returned():
-            cancel_leftovers(self.leftovers(), spares_working=False)
+            self.is_return_cancelled = cancel_leftovers(self.leftovers(), spares_working=False)
 
     def begin_cleanup(self) -> bool:
         """A branch that the function leaves behind within a saga compensates before the run ends."""
@@ -357,7 +359,7 @@ class Run(RunState):
             return None
         if self.unawaited.kept and not self.is_failing() and (complaint := self.unawaited.find_kept()):
             raise complaint
-        return closing
+        return command("cancel_workflow_execution") if self.is_return_cancelled else closing
 
     def continuation(self, arguments: pb.Payloads, digest: str, key: str | None = None) -> pb.Command:
         # A request to cancel does not pass to the next run.

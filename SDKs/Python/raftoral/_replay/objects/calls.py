@@ -119,7 +119,7 @@ def prepare_call(
     operation_id = well_formed(run.next_id(name))
     start = command(
         "start_child_workflow_execution", workflow_id=options.get("id") or callee.workflow_id(run.key(keys_name)), input=whole,
-        parent_close_policy=pb.PARENT_CLOSE_POLICY_TERMINATE if is_awaited else pb.PARENT_CLOSE_POLICY_ABANDON,
+        parent_close_policy=pb.PARENT_CLOSE_POLICY_REQUEST_CANCEL if is_awaited else pb.PARENT_CLOSE_POLICY_ABANDON,
         control=operation_id, header=header, workflow_task_timeout=duration(method._app._lease), **method._start_fields(),
     )  # fmt: skip
     if run.host.observer:

@@ -1,0 +1,238 @@
+"""How a Python run ends: its return waits for open steps, and no step vanishes. Each workflow task is a replay on a fresh worker."""
+
+import asyncio
+import contextlib
+
+import pytest
+import raftoral
+from raftoral._wire import schema as pb
+from raftoral._wire import values
+from raftoral._wire.rules import FORMAT_2_STRICT, LENIENT
+
+from functions.memory_history import History, decide, payloads
+
+pytestmark = pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
+OTHER = raftoral.App("runs").remote("other", queue="others")
+
+
+def mail(*_) -> None: ...
+
+
+def step(ctx, name):
+    return ctx.options(name=name).step(mail)
+
+
+def ending(history):
+    return history.events[-1].WhichOneof("attributes").removeprefix("workflow_execution_").removesuffix("_event_attributes")
+
+
+def play(work, rules=None):
+    """Completes one step after each workflow task, and fires no timer. Returns the steps, and then the end or the stall."""
+    history, ended = History("work", "runs", rules), []
+    while not (error := decide(history, work)) and not history.is_closed:
+        history.complete(place := next(iter(history.steps)), payloads(None))
+        ended.append(place.removesuffix("#1"))
+    return [*ended, str(error) if error else ending(history)]
+
+
+async def leaves_steps(ctx):
+    slot = asyncio.Semaphore(1)
+
+    async def branch(name):
+        async with slot, asyncio.timeout(60):
+            await step(ctx, name)
+
+    await asyncio.wait([asyncio.create_task(branch(name)) for name in "abc"], return_when=asyncio.FIRST_COMPLETED)
+
+
+@pytest.mark.parametrize("rules", [None, LENIENT])
+def test_a_return_waits_for_steps_that_are_open_or_in_line(rules):
+    assert play(leaves_steps, rules) == ["a", "b", "c", "completed"]
+
+
+def test_a_stored_run_ends_at_once():
+    assert play(leaves_steps, FORMAT_2_STRICT) == ["a", "completed"]
+
+
+def test_neither_a_failure_nor_a_cancelled_step_waits():
+    async def fails(ctx):
+        await leaves_steps(ctx)
+        raise raftoral.Failed("sold out")
+
+    async def cancels(ctx):
+        loser = asyncio.create_task(step(ctx, "loser"))
+        await step(ctx, "winner")
+        loser.cancel()
+
+    assert play(fails) == ["a", "failed"] and play(cancels) == ["winner", "completed"]
+
+
+@pytest.mark.parametrize("wait", [lambda ctx: ctx.sleep(1), lambda ctx: ctx.receive("go", timeout=1), lambda _: asyncio.Event().wait()])
+def test_a_leftover_wait_is_cancelled_and_its_cleanup_runs(wait):
+    async def work(ctx):
+        async def remind():
+            try:
+                await wait(ctx)
+                await step(ctx, "reminder")
+            finally:
+                await step(ctx, "cleanup")
+
+        asyncio.create_task(step(ctx, "mail"))
+        asyncio.create_task(remind())
+
+    assert play(work) == ["mail", "cleanup", "completed"]
+
+
+def test_a_leftover_saga_finishes_its_steps_and_is_undone_only_at_a_wait():
+    def leaving(waits):
+        async def work(ctx):
+            async def order():
+                async with ctx.saga() as saga:
+                    await saga.options(name="charge", undo=mail).step(mail)
+                    await (ctx.sleep(1) if waits else step(ctx, "ship"))
+
+            asyncio.create_task(order())
+
+        return work
+
+    assert play(leaving(False)) == ["charge", "ship", "completed"] and play(leaving(True)) == ["charge", "undo charge", "completed"]
+
+
+def test_tasks_that_defy_their_cancellation_keep_no_run_open():
+    async def work(ctx):
+        async def stubborn():
+            for _ in range(3):
+                with contextlib.suppress(asyncio.CancelledError):
+                    await ctx.sleep(1)
+
+        def supervise(_=None):
+            if not ctx._run.is_evicted:
+                asyncio.create_task(asyncio.Event().wait()).add_done_callback(supervise)
+
+        supervise()
+        asyncio.create_task(stubborn())
+
+    assert play(work) == ["completed"]
+
+
+def test_a_cancellation_interrupts_a_return_that_waits():
+    async def work(ctx):
+        asyncio.create_task(step(ctx, "mail"))
+
+    history = History("work", "runs")
+    assert decide(history, work) is None
+    history.add("workflow_execution_cancel_requested")
+    assert decide(history, work) is None and ending(history) == "canceled"
+
+
+CALLS = {
+    "ctx.step(mail)": lambda ctx: ctx.step(mail),
+    "ctx.child(other)": lambda ctx: ctx.child(OTHER),
+    "ctx.start_child(other)": lambda ctx: ctx.start_child(OTHER),
+    "ctx.map(other)": lambda ctx: ctx.map(OTHER, [1], limit=1),
+    "ctx.send(peer)": lambda ctx: ctx.send("peer", "go"),
+    "ctx.cancel(peer)": lambda ctx: ctx.cancel("peer"),
+    "ctx.activity(ship)": lambda ctx: ctx.options(queue="others").activity("ship"),
+}
+
+
+@pytest.mark.parametrize("call", CALLS)
+def test_a_missing_await_stalls_before_the_next_step(call):
+    async def work(ctx):
+        CALLS[call](ctx)
+        await step(ctx, "next")
+
+    [stall] = play(work)
+    assert f"{call} was called and never awaited" in stall
+    assert play(work, FORMAT_2_STRICT) == ["next", "completed"]
+
+
+@pytest.mark.parametrize("fate", ["forgotten", "awaited", "closed", "failure"])
+def test_a_kept_step_stalls_the_return_unless_it_is_awaited_or_closed(fate):
+    async def work(ctx):
+        later = step(ctx, "later")
+        await step(ctx, "first")
+        if fate == "failure":
+            raise raftoral.Failed("sold out")
+        await later if fate == "awaited" else fate == "closed" and later.close()
+
+    first, *rest = play(work)
+    assert first == "first" and {"forgotten": "never awaited", "awaited": "later completed", "closed": "completed", "failure": "failed"}[fate] in " ".join(rest)
+
+
+def test_a_step_that_a_failure_drops_delays_no_compensation():
+    def checked(item):
+        if item == "b":
+            raise raftoral.Failed("invalid")
+        return item
+
+    async def work(ctx):
+        async with ctx.saga() as saga:
+            await saga.options(name="charge", undo=mail).step(mail)
+            await asyncio.gather(*[step(ctx, checked(item)) for item in "ab"])
+
+    assert play(work) == ["charge", "undo charge", "failed"]
+
+
+def test_continue_as_new_within_a_saga_stalls():
+    async def work(ctx):
+        async with ctx.saga() as saga:
+            await saga.options(name="charge", undo=mail).step(mail)
+            ctx.continue_as_new()
+
+    assert "leave the saga's block" in play(work)[1]
+
+
+def test_a_saga_needs_a_server_that_compensates_at_a_timeout():
+    async def work(ctx):
+        async with ctx.saga():
+            await ctx.receive("go")
+
+    histories = History("work", "runs"), History("work", "runs", FORMAT_2_STRICT)
+    for history in histories:
+        history.events[0].workflow_execution_started_event_attributes.workflow_execution_timeout.seconds = 60
+    assert "without the compensations" in str(decide(histories[0], work, compensates_timeouts=False))
+    assert decide(histories[0], work) is None
+    for history in *histories, History("work", "runs"):
+        assert decide(history, work, compensates_timeouts=False) is None
+
+
+def test_a_child_is_delayed_or_not_started():
+    async def work(ctx):
+        await ctx.start_child(OTHER.options(delay=1.5))
+
+    history = History("work", "runs")
+    history.apply = (commands := []).append
+    assert "cannot delay the child" in str(decide(history, work, delays_children=False)) and decide(history, work) is None
+    assert values.take(commands[0].start_child_workflow_execution_command_attributes.header.fields["raftoral-delay"]) == 1500
+
+
+@pytest.mark.parametrize(
+    ("options", "can_pause", "count", "choice"),
+    [({}, True, 43, "pause"), ({}, False, 0, "pause"), ({"attempts": 2}, False, 2, "pause"), ({"on_max_attempts": "fail"}, False, 43, "fail")],
+)
+def test_default_attempts_never_end_on_a_server_that_cannot_pause(options, can_pause, count, choice):
+    async def work(ctx):
+        await ctx.options(**options).step(mail)
+
+    decide(history := History("work", "runs"), work, pauses_steps=can_pause)
+    policy = history.events[-1].activity_task_scheduled_event_attributes.retry_policy
+    assert (policy.maximum_attempts, policy.non_retryable_error_types[0]) == (count, f"RaftoralOnMaxAttempts:{choice}")
+
+
+def test_used_up_attempts_stall_on_such_a_server_until_the_step_chooses_to_fail():
+    def falling_back(**choice):
+        async def work(ctx):
+            with contextlib.suppress(raftoral.StepFailed):
+                await ctx.options(attempts=2, **choice).step(mail)
+            await ctx.receive("go")
+
+        return work
+
+    decide(history := History("work", "runs"), falling_back(), pauses_steps=False)
+    used_up = {"failure": {"message": "503"}, "retry_state": pb.RETRY_STATE_MAXIMUM_ATTEMPTS_REACHED}
+    history.add("activity_task_failed", scheduled_event_id=history.steps["mail#1"], **used_up)
+    assert "should pause, which this server cannot do: 503" in str(decide(history, falling_back(), pauses_steps=False))
+    assert decide(history.copy(), falling_back()) is None
+    for choice in {"on_max_attempts": "fail"}, {}:
+        assert decide(history, falling_back(**choice), pauses_steps=False) is None

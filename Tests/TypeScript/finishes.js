@@ -6,7 +6,7 @@ const { App } = require("raftoral");
 const { sealing } = require("./sealing");
 
 const OPTIONS = JSON.parse(process.argv[2]);
-const app = new App(OPTIONS.queue, { lease: 1000 * OPTIONS.lease, strict: true });
+const app = new App(OPTIONS.queue, { lease: 1000 * OPTIONS.lease });
 
 function act({ workflowId: id, name: what, number: attempt }) {
   appendFileSync("ledger", `${JSON.stringify({ id, what, attempt })}\n`);

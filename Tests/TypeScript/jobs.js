@@ -3,7 +3,7 @@
 const { AsyncLocalStorage } = require("node:async_hooks");
 const { appendFileSync, existsSync } = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
-const { App, Failed } = require("raftoral");
+const { App, Failed, RetryLater } = require("raftoral");
 
 const OPTIONS = JSON.parse(process.argv[2]);
 const app = new App(OPTIONS.queue, { lease: 1000 * OPTIONS.lease, ...(OPTIONS.fails && { onMaxAttempts: "fail" }) });
@@ -70,12 +70,38 @@ app.function("repeats", (ctx, isBound) =>
     ctx.undo("refund", (attempt) => write(attempt, "refund"));
     const branch = async (readsKey) => {
       await (readsKey ? ctx.receive("go") : ctx.sleep(1));
-      const options = isBound ? { undo() {} } : { onMaxAttempts: "pause" };
+      const options = isBound ? { undo() {} } : {};
       return ctx.step("mail", (attempt) => (readsKey ? attempt.key : write(attempt, "mail")), options);
     };
     return (await Promise.all([branch(false), branch(true)]))[1];
   }),
 );
+
+app.function("books", (ctx) =>
+  ctx.saga(async (ctx) => {
+    const reserve = async (attempt) => {
+      if (attempt.number === 1) {
+        while (!attempt.signal.aborted) await sleep(20);
+        write(attempt, "aborted");
+        while (!existsSync("slow")) await sleep(20);
+      }
+      write(attempt, "reserved");
+    };
+    ctx.undo("release", (attempt) => write(attempt, "released"));
+    await ctx.step("reserve", reserve, { timeout: 200, backoff: 10 });
+    throw new Failed("declined");
+  }),
+);
+
+app.function("throttled", (ctx, delay, backoff) => {
+  const call = (attempt) => {
+    write(attempt, "call");
+    if (attempt.number === 1) throw new RetryLater("rate limit", { delay: 1000 * delay });
+  };
+  return ctx.step("call", call, { backoff: 1000 * backoff });
+});
+
+app.function("draws", async () => require("node:crypto").randomUUID());
 
 let hasFailed = false;
 const flakyCodec = {

@@ -3,7 +3,7 @@
 const { App } = require("raftoral");
 
 async function main({ queue, call, address, timeout, starts }) {
-  const app = new App(queue, { strict: true });
+  const app = new App(queue);
   const double = app.function("double", (ctx, number) => ctx.step("double", () => 2 * number));
   const connection = await app[call](address, { lazy: true, timeout: 1000 * timeout });
   process.once("SIGTERM", connection.close);

@@ -8,7 +8,7 @@ from ._client.lists import RunInfo, Status
 from ._client.objects import BoundMethod, Method, ObjectClass
 from ._client.schedule_handle import ScheduleHandle
 from ._client.streams import Chunk
-from ._errors import CallError, Failed, IdInUse, RunFailed, StepFailed, TimedOut, UsageError
+from ._errors import CallError, Failed, IdInUse, RetryLater, RunFailed, StepFailed, TimedOut, UsageError
 from ._replay.context import Context
 from ._replay.objects.context import ObjectContext
 from ._wire.codec import Codec, Payload
@@ -16,6 +16,6 @@ from ._worker.attempt import Attempt, attempt
 
 __all__ = [
     "App", "Attempt", "BlockingClient", "BlockingHandle", "BlockingScheduleHandle", "BoundMethod", "CallError", "Chunk", "Codec",
-    "Context", "Failed", "Function", "Handle", "IdInUse", "Method", "ObjectClass", "ObjectContext", "Payload", "RunDescription",
+    "Context", "Failed", "Function", "Handle", "IdInUse", "Method", "ObjectClass", "ObjectContext", "Payload", "RetryLater", "RunDescription",
     "RunFailed", "RunInfo", "ScheduleHandle", "Status", "StepFailed", "StepInfo", "TimedOut", "UsageError", "WaitInfo", "attempt",
 ]  # fmt: skip

@@ -306,6 +306,8 @@ class App:
         """The client of the enclosing block. Code outside all blocks, such as a request's handler, gets the one that serves."""
         loop = asyncio.get_running_loop()
         clients = [client for client in self._clients if client.channel.loop is loop]
+        if self._tests:
+            clients = [client for client in clients if not self._tests[-1].replaces(client)]
         for app, own in reversed(_blocks.get()):
             if app is self and own.channel.loop is loop:
                 if own in clients:

@@ -3,6 +3,7 @@
 import functools
 import logging
 from collections.abc import Callable, Mapping
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
 log = logging.getLogger("raftoral")
@@ -83,6 +84,17 @@ class RunFailed(Reported):
 
 class TimedOut(Failed, TimeoutError):
     """Raised when no signal arrives before the timeout of `Context.receive`."""
+
+
+class RetryLater(Exception):
+    """Fails an attempt of a step, and names the delay before the next one: `raise RetryLater("rate limit", delay=30)`.
+
+    `delay` is in seconds or a `timedelta`, replaces the backoff once, and is cut to 24 hours. The attempt counts as any other.
+    """
+
+    def __init__(self, message: str = "", *, delay: float | timedelta) -> None:
+        super().__init__(message)
+        self.delay = delay.total_seconds() if isinstance(delay, timedelta) else float(delay)
 
 
 class UsageError(RuntimeError):

@@ -92,11 +92,11 @@ async def _server(namespace: str) -> AsyncIterator[str]:
 
 @contextlib.asynccontextmanager
 async def serve(
-    app: App, *others: App, steps: Replacements = None, redirect_all: bool = False, **options: Unpack[ServeOptions]
+    app: App, *others: App, steps: Replacements = None, redirect_all: bool = True, **options: Unpack[ServeOptions]
 ) -> AsyncIterator[Environment]:
     """Starts a test server, and serves the apps. `steps` maps the names of steps or their functions to mocks.
 
-    Meanwhile, a strict app's connections without an address lead to this server. With `redirect_all`, all of the apps' do.
+    Meanwhile, all connections of the apps lead to this server. With `redirect_all=False`, one that names an address keeps it.
     """
     check_names(options, ServeOptions)
     async with contextlib.AsyncExitStack() as stack:
@@ -118,7 +118,7 @@ async def serve(
 
 
 def serve_blocking(
-    app: App, *others: App, steps: Replacements = None, redirect_all: bool = False, **options: Unpack[ServeOptions]
+    app: App, *others: App, steps: Replacements = None, redirect_all: bool = True, **options: Unpack[ServeOptions]
 ) -> BlockingEnvironment:
     """Like `serve`, for a test without an event loop. Use it in a `with` block."""
 

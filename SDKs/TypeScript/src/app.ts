@@ -26,6 +26,14 @@ interface FlowOptions<A extends unknown[]> {
   limitPerKey?: number;
 }
 
+/** @internal What an app needs to know of the test that serves it. */
+interface Test {
+  readonly client: Client;
+  readonly connection: Connection;
+  takes(settings: Settings, hasAddress: boolean): boolean;
+  replaces(client: Client): boolean;
+}
+
 /** Gives a signal a type, or a schema that checks its value. */
 export function signal<T = void>(name: string): Signal<Stored<T>, T>;
 export function signal<T, Input>(name: string, schema: Schema<T, Input>): Signal<T, Input>;
@@ -56,7 +64,9 @@ export class App {
   /** @internal */
   readonly stepQueues: string[] = [];
   /** @internal */
-  private readonly workers = new Set<Worker>();
+  readonly tests = new Set<Test>();
+  /** @internal */
+  private readonly opened = new Map<Client, Worker | undefined>();
 
   /**
    * `build` pins each run to the build that began it. After `lease`, another worker takes over from one that has died.
@@ -184,30 +194,42 @@ export class App {
 
   /** @internal */
   checkUnserved(what: string): void {
-    if (!this.workers.size) return;
+    if (![...this.opened.values()].some(Boolean)) return;
     throw new UsageError(`${what} is declared while the app '${this.queue}' serves: import its module before serving`);
   }
 
   /** Lets this process start runs and use handles, without executing anything. */
   async connect(address?: string | readonly string[], options: ConnectOptions = {}): Promise<Connection> {
     checkNames(options, CONNECT_OPTIONS);
-    return this.open(new Client(new Settings(address, options)), undefined, options.lazy);
+    const settings = new Settings(address, options);
+    return this.redirected(settings, address) ?? this.open(new Client(settings), undefined, options.lazy);
   }
 
   /** Connects, and executes the functions until `close`. */
   async serve(address?: string | readonly string[], options: ServeOptions = {}): Promise<Connection> {
     checkNames(options, SERVE_OPTIONS);
-    const client = new Client(new Settings(address, options));
+    const settings = new Settings(address, options);
+    const redirected = this.redirected(settings, address);
+    if (redirected) return redirected;
+    const client = new Client(settings);
     return this.open(client, new Worker(this, client, options), options.lazy);
+  }
+
+  /** @internal The connection of the test that takes the place of this cluster. It serves, and stays open until the test ends. */
+  private redirected(settings: Settings, address?: string | readonly string[]): Connection | undefined {
+    const test = [...this.tests].at(-1);
+    return test?.takes(settings, Boolean(address?.length))
+      ? disposable({ ...test.connection, close: async () => {} })
+      : undefined;
   }
 
   /** @internal */
   async open(client: Client, worker?: Worker, isLazy = false): Promise<Connection> {
     if (client.settings.store && this.hasDefaultLease) this.lease = STORE_LEASE_MILLISECONDS;
     const add = this.clients.announce(client);
-    if (worker) this.workers.add(worker);
+    this.opened.set(client, worker);
     const disconnect = (): void => {
-      if (worker) this.workers.delete(worker);
+      this.opened.delete(client);
       this.clients.remove(client);
       client.channel.close();
     };
@@ -235,6 +257,8 @@ export class App {
         "a durable function cannot call the cluster itself: use ctx.child, ctx.startChild, ctx.send, or a step",
       );
     }
+    const test = this.tests.size ? [...this.tests].at(-1) : undefined;
+    if (test && [...this.opened.keys()].some((client) => test.replaces(client))) return test.client;
     return this.clients.choose(preferred);
   }
 

@@ -1,3 +1,5 @@
+import type { Duration } from "./options";
+
 /**
  * Gives a class what bundlers and package managers take away. A minifier changes its name, and a second copy of the package has
  * another class, so `instanceof` goes by a global symbol. The user's subclasses keep the ordinary `instanceof`.
@@ -45,6 +47,20 @@ export class TimedOut extends Failed {}
 /** The run is cancelled, or this branch has lost a race. Throw it again after cleaning up. */
 export class Cancelled extends NamedError {}
 
+/**
+ * Fails an attempt of a step, and names the delay before the next one: `throw new RetryLater("rate limit", { delay: "30s" })`.
+ *
+ * `delay` replaces the backoff once, and is cut to 24 hours. The attempt counts as any other.
+ */
+export class RetryLater extends NamedError {
+  readonly delay: Duration;
+
+  constructor(message: string, options: { delay: Duration; cause?: unknown }) {
+    super(message, options);
+    this.delay = options.delay;
+  }
+}
+
 /** The program uses the SDK incorrectly. The message says how to fix it. */
 export class UsageError extends NamedError {}
 
@@ -88,6 +104,7 @@ for (const [id, kind] of Object.entries({
   RunFailed,
   TimedOut,
   Cancelled,
+  RetryLater,
   UsageError,
   IdInUse,
   Mismatch,

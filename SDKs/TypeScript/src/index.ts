@@ -1,7 +1,7 @@
 // Durable functions: plain async functions whose steps survive crashes. docs/functions/typescript.md is their manual.
 
 export { App, signal } from "./app";
-export { CallError, Cancelled, Failed, IdInUse, RunFailed, StepFailed, TimedOut, UsageError } from "./errors";
+export { CallError, Cancelled, Failed, IdInUse, RetryLater, RunFailed, StepFailed, TimedOut, UsageError } from "./errors";
 export * from "./options";
 export * from "./runs";
 export * from "./types";

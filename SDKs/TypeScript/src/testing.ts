@@ -11,7 +11,7 @@ import { disposable } from "./client/disposable";
 import { UsageError } from "./errors";
 import type { Codec, Duration, ServeOptions, Store } from "./options";
 import { replayFile } from "./testing/histories";
-import { Mistakes, StrictClient, StrictWorker, watchGlobals } from "./testing/strict";
+import { Mistakes, Redirect, StrictClient, StrictWorker } from "./testing/strict";
 import type { Connection, StepBody } from "./types";
 import { duration } from "./wire/durations";
 import { checkNames, Settings } from "./wire/settings";
@@ -53,15 +53,19 @@ async function registerNamespace(settings: Settings, closers: (() => unknown)[])
   closers.push(() => client.ask("DeleteNamespace", {}));
 }
 
-/** Starts a test server, and serves the apps. `steps` maps step names to mocks. */
+/**
+ * Starts a test server, and serves the apps. `steps` maps step names to mocks.
+ *
+ * Meanwhile, all connections of the apps lead to this server. With `redirectAll: false`, one that names an address keeps it.
+ */
 export async function serve(
   apps: App | readonly [App, ...App[]],
-  options: ServeOptions & { steps?: Record<string, StepBody> } = {},
+  options: ServeOptions & { steps?: Record<string, StepBody>; redirectAll?: boolean } = {},
 ): Promise<Environment> {
-  checkNames(options, [...SERVE_OPTIONS, "steps"]);
+  checkNames(options, [...SERVE_OPTIONS, "steps", "redirectAll"]);
   // The variables of a real cluster must not reach a test.
   const given = { namespace: "default", tls: false, token: "", tokenFile: "", cache: 0, grace: 0, ...options };
-  const [mistakes, clients, closers]: [Mistakes, StrictClient[], (() => unknown)[]] = [new Mistakes(), [], [watchGlobals()]];
+  const [mistakes, clients, closers]: [Mistakes, StrictClient[], (() => unknown)[]] = [new Mistakes(), [], []];
   const close = async (): Promise<void> => {
     while (closers.length) await closers.pop()?.();
     mistakes.throwUnseen();
@@ -76,7 +80,9 @@ export async function serve(
     for (const app of [apps].flat()) {
       clients.unshift(new StrictClient(new Settings(address, given), mistakes));
       connections.unshift(await app.open(clients[0], new StrictWorker(app, clients[0], given)));
-      closers.push(connections[0].close);
+      const test = new Redirect(clients[0], connections[0], options.redirectAll ?? true);
+      app.tests.add(test);
+      closers.push(() => app.tests.delete(test), connections[0].close);
     }
     const use = <T>(block: () => T): T => connections.reduce((inner, connection) => () => connection.use(inner), block)();
     return disposable({ address, close, use, skip: (span: Duration) => clients[0].skip(span) });

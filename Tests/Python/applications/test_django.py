@@ -113,16 +113,10 @@ def test_views_start_runs_after_the_commit_while_another_waits(site, postgres, f
     assert "Traceback" not in web.err.text
 
 
-@pytest.mark.parametrize(
-    ("setup", "is_refused"),
-    [("import django; django.setup(); strict = False", True), ("strict = True", True), ("strict = False", False)],
-    ids=["django", "strict", "lax"],
-)
-def test_a_worker_under_gevent_is_refused(site, setup, is_refused):
+def test_a_worker_under_gevent_is_refused_even_if_its_app_is_not_strict(site):
     deployed, _ = site()
-    # An app that passes the check ends for its lack of functions.
-    said = deployed.run(f"""! python -c 'import patch, raftoral; {setup}; raftoral.App("a", strict=strict).run(lazy=True)' 2>&1""")
-    assert "gevent has patched" in said and ("UsageError: gevent" in said) == is_refused
+    said = deployed.run("""! python -c 'import patch, raftoral; raftoral.App("a", strict=False).run(lazy=True)' 2>&1""")
+    assert "UsageError: gevent has patched" in said
 
 
 def test_the_command_explains_mistakes(site):

@@ -1,4 +1,4 @@
-"""Users' tests of web apps. They need a process of their own, because the fixture's audit hook and Django's settings stay."""
+"""Users' tests of web apps. They need a process of their own, because Django's settings stay."""
 
 import subprocess
 from pathlib import Path

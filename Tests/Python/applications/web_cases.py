@@ -22,7 +22,7 @@ ABSENT = os.environ["RAFTORAL_ADDRESS"]
 MOCKS = {"charge": lambda: "mock"}
 DATABASE = {"ENGINE": "django.db.backends.sqlite3", "NAME": "web.sqlite", "CONN_MAX_AGE": None}
 settings.configure(RAFTORAL={"address": ABSENT}, DATABASES={"default": DATABASE})
-app = raftoral.App("web", strict=True)
+app = raftoral.App("web")
 shared = app.connect_blocking()
 
 
@@ -62,26 +62,34 @@ def test_handlers_get_the_mocks_and_skip_time(durable, lifespan):
 
 
 def test_steps_run_in_the_loop_of_the_lifespan_and_mistakes_reach_the_test(durable):
-    client = durable(app, redirect_all=True)
+    client = durable(app)
     with site(lambda _: app.serve(ABSENT)) as web:
         assert {client.start(buy).result() for _ in range(4)} == {web.get("/loop").json()}
         with pytest.raises(raftoral.UsageError, match="in a replay"):
             client.start(careless).result()
 
 
-def test_a_connection_keeps_its_own_address_by_default(durable):
-    durable(app)
+@pytest.mark.parametrize("options", [{}, {"redirect_all": True}])
+def test_no_connection_of_any_app_keeps_its_own_address(durable, options):
+    lax = raftoral.App("lax", strict=False)
+    function = lax.function(buy._body)
+    durable(lax, steps=MOCKS, **options)
+    for address in ABSENT, None:
+        with lax.connect_blocking(address, timeout=0.1) as own:
+            assert own.start(function).result() == "mock"
+
+
+def test_a_connection_that_is_older_than_the_test_leads_to_its_server(durable):
+    with site(lambda _: app.connect(ABSENT, lazy=True, timeout=0.1)) as web:
+        durable(app, steps=MOCKS)
+        assert web.get("/async").json() == "mock"
+
+
+def test_a_test_can_ask_that_a_named_address_stays(durable):
+    durable(app, steps=MOCKS, redirect_all=False)
+    assert shared.start(buy).result() == "mock"
     with app.connect_blocking(ABSENT, timeout=0.1) as own, pytest.raises(raftoral.CallError):
         own.start(buy)
-
-
-@pytest.mark.parametrize("redirect_all", [False, True])
-def test_a_lax_app_keeps_the_cluster_of_its_environment_by_default(durable, redirect_all):
-    lax = raftoral.App("lax")
-    function = lax.function(buy._body)
-    durable(lax, redirect_all=redirect_all)
-    with lax.connect_blocking(timeout=0.1) as own, contextlib.nullcontext() if redirect_all else pytest.raises(raftoral.CallError):
-        own.start(function)
 
 
 def test_functions_may_follow_the_fixture(durable):

@@ -10,6 +10,7 @@ import os
 import signal
 import sys
 import time
+import uuid
 
 import raftoral
 from raftoral import attempt
@@ -106,12 +107,46 @@ async def repeats(ctx, is_bound):
 
     async def branch(reads_key):
         await (ctx.receive("go") if reads_key else ctx.sleep(0.001))
-        options = {"undo": lambda *_: None} if is_bound else {"on_max_attempts": "pause"}
+        options = {"undo": lambda *_: None} if is_bound else {}
         return await (undo if is_bound else ctx).options(**options).step(mail, reads_key)
 
     async with ctx.saga() as undo:
         undo(write, "refund")
         return (await asyncio.gather(branch(False), branch(True)))[1]
+
+
+@app.function
+async def books(ctx):
+    """The first attempt outlasts its timeout, and does not stop."""
+
+    def reserve():
+        if attempt().number == 1:
+            while not attempt().is_aborted:
+                time.sleep(0.02)
+            write("aborted")
+            while not os.path.exists("slow"):
+                time.sleep(0.02)
+        write("reserved")
+
+    async with ctx.saga() as undo:
+        undo(write, "released")
+        await ctx.options(timeout=0.2, backoff=0.01).step(reserve)
+        raise raftoral.Failed("declined")
+
+
+@app.function
+async def throttled(ctx, delay, backoff):
+    async def call():
+        write("call")
+        if attempt().number == 1:
+            raise raftoral.RetryLater("rate limit", delay=delay)
+
+    await ctx.options(backoff=backoff).step(call)
+
+
+@app.function
+async def draws(ctx):
+    return str(uuid.uuid4())
 
 
 @app.function

@@ -38,12 +38,11 @@ def choices(site, run):
     return [list(event.retry_policy.non_retryable_error_types) for event in site.events(run, "activity_task_scheduled")]
 
 
-def test_a_step_fails_without_a_choice_and_its_run_says_how_to_pause(site):
+def test_a_step_pauses_unless_it_chooses_to_fail(site):
     site.worker()
-    assert failure(run := site.start("chooses", None)).message == "ship answers 503"
-    assert choices(site, run) == [[WAIT], [WAIT]]
-    assert "--on-max-attempts pause" in site.command("workflow", "describe", run.id)
-    await_pause(site, site.start("chooses", "pause"))
+    await_pause(site, run := site.start("chooses", None))
+    assert choices(site, run) == [["RaftoralOnMaxAttempts:pause", WAIT]] * 2
+    assert failure(run := site.start("chooses", "fail")).message == "ship answers 503"
 
     run = site.start("delegates", f"{site.queue}-legacy")
     site.await_events(run, "activity_task_scheduled")
@@ -51,9 +50,13 @@ def test_a_step_fails_without_a_choice_and_its_run_says_how_to_pause(site):
 
 
 def test_the_choice_of_a_step_wins_over_that_of_its_app_and_answers_reach_the_code(site):
-    site.worker(choice="pause")
-    failure(run := site.start("chooses", "fail"))
-    assert choices(site, run) == [["RaftoralOnMaxAttempts:pause", WAIT], ["RaftoralOnMaxAttempts:fail", WAIT]]
+    failing = site.worker(choice="fail")
+    assert failure(site.start("chooses", None)).message == "ship answers 503"
+    await_pause(site, run := site.start("chooses", "pause"))
+    assert choices(site, run) == [["RaftoralOnMaxAttempts:fail", WAIT], ["RaftoralOnMaxAttempts:pause", WAIT]]
+    failing.send(signal.SIGTERM)
+    assert failing.wait() == 0
+    site.worker()
 
     completed, retried = site.start("dated"), site.start("dated")
     await_pause(site, completed)
@@ -67,13 +70,13 @@ def test_the_choice_of_a_step_wins_over_that_of_its_app_and_answers_reach_the_co
     assert [chunk.value or chunk.kind for chunk in retried.stream()] == [1, "restart", 2, "restart", 3]
 
     site.command("export", "--query", f"TaskQueue = '{site.queue}'", "--out", site.folder / "runs.jsonl")
-    replay = site.worker(choice="pause", replay="runs.jsonl")
-    assert (replay.wait(), replay.out.text.strip()) == (0, "3")
+    replay = site.worker(replay="runs.jsonl")
+    assert (replay.wait(), replay.out.text.strip()) == (0, "4")
 
 
 def test_a_run_says_what_to_do_about_a_result_of_the_wrong_type(site):
     site.configure(lease=2)
-    site.worker(choice="pause")
+    site.worker()
     await_pause(site, run := site.start("dated"))
     site.command("step", "complete", run.id, "--result", "{}")
     described = wait_for("the diagnosis", lambda: "stuck:" in (text := site.command("workflow", "describe", run.id)) and text)
@@ -85,11 +88,11 @@ def test_a_run_says_what_to_do_about_a_result_of_the_wrong_type(site):
 
 @pytest.mark.variant
 def test_a_step_that_an_operator_fails_after_a_timeout_reaches_the_code(site):
-    frozen = site.worker(choice="pause")
+    frozen = site.worker()
     overdue = site.start("overdue")
     site.await_effect("sleep")
     frozen.send(signal.SIGSTOP)
-    site.worker(choice="pause")
+    site.worker()
     await_pause(site, overdue, "sleep#1", 1)
     [listed] = json.loads(site.command("step", "list", "--workflow", overdue.id, "--output", "json"))["steps"]
     site.command("step", "fail", overdue.id, "--pause", str(listed["pauseID"]))
@@ -130,7 +133,7 @@ def follow_status(site, step_count):
 
 def test_one_command_finishes_all_functions_after_an_outage(processes, language):
     with Site(processes, processes.node("--bootstrap").wait_until_running().address, language, program="outages") as site:
-        site.worker(choice="pause")
+        site.worker()
         runs = [site.start("chooses", None), site.start("saga"), site.start("family")]
         follow_status(site, 4)
         for run in runs:

@@ -57,7 +57,7 @@ def test_the_fixture_skips_time_and_replaces_steps(durable):
 
 
 def test_the_fixture_skips_through_a_pause_to_the_next_deadline(durable):
-    pausing = raftoral.App("pausing", on_max_attempts="pause")
+    pausing = raftoral.App("pausing")
 
     @pausing.function
     async def ship(ctx, days):

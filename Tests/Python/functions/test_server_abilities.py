@@ -1,4 +1,6 @@
-"""Conformance cases: a server that cannot pause steps, and an app whose role cannot declare schedules."""
+"""Conformance cases: a server that cannot pause steps, one that asks for checks, and an app whose role cannot declare schedules."""
+
+import re
 
 import grpc
 import pytest
@@ -17,9 +19,9 @@ def site(processes, address, language):
     def hook(call):
         script = opened.answers.get(call.method, [None])
         answer = script.pop(0) if len(script) > 1 else script[0]
-        if answer == "old":
+        if answer in ("old", "dev"):
             limits = pb.GetWorkerLimitsResponse.FromString(call.begin().result())
-            limits.pauses_steps = False
+            limits.pauses_steps = limits.finds_mistakes = answer == "dev"
             return limits
         return answer and call.fail(answer)
 
@@ -29,37 +31,26 @@ def site(processes, address, language):
 
 
 @pytest.mark.parametrize("answer", [pytest.param("old", marks=pytest.mark.variant), grpc.StatusCode.UNIMPLEMENTED])
-def test_an_app_that_chooses_to_pause_refuses_a_server_that_cannot(site, answer):
+def test_a_default_app_runs_on_a_server_that_cannot_pause(site, answer):
     site.answers["GetWorkerLimits"] = [answer]
-    refused = site.worker(choice="pause")
-    assert refused.wait() != 0 and "cannot pause steps" in refused.err.text
-
-
-def test_a_passing_failure_or_a_starting_node_is_no_reason_to_refuse(site):
-    site.answers["GetWorkerLimits"] = [*[grpc.StatusCode.RESOURCE_EXHAUSTED] * 3, "old", None]
-    assert site.worker(choice="pause").is_running
-    assert site.answers["GetWorkerLimits"] == [None]
-
-
-def test_only_a_new_step_that_chooses_to_pause_stalls_its_run(site):
-    site.answers["GetWorkerLimits"] = [*[grpc.StatusCode.RESOURCE_EXHAUSTED] * 3, None]
-    first = site.worker()
-    site.await_events(recorded := site.start("catches"), "activity_task_completed")
-    assert not site.events(recorded, "workflow_task_failed")
-    first.end()
-
-    site.answers["GetWorkerLimits"] = ["old"]
-    site.configure(lease=4)
     site.worker()
-    new = site.start("catches")
-    recorded.signal("end", "replayed")
-    assert result(recorded) == "replayed"
-    assert "charge#1" in (text := site.stall(new).message) and "cannot pause steps" in text
-    assert not site.events(new, "activity_task_scheduled")
+    assert result(site.start("catches", signal=("end", "done"))) == "done"
 
-    site.answers.clear()
-    new.signal("end", "upgraded")
-    assert result(new) == "upgraded"
+
+def test_a_passing_failure_is_no_reason_to_refuse_a_step_with_a_compensation(site):
+    site.answers["GetWorkerLimits"] = [*[grpc.StatusCode.RESOURCE_EXHAUSTED] * 3, None]
+    site.worker(program="jobs")
+    site.await_events(run := site.start("repeats", True), "activity_task_completed")
+    assert not site.events(run, "workflow_task_failed")
+
+
+def test_only_the_workers_of_a_development_server_look_for_mistakes(site):
+    worker = site.worker(program="jobs")
+    assert site.result("draws")
+    worker.end()
+    site.answers["GetWorkerLimits"] = ["dev"]
+    site.worker(program="jobs")
+    assert re.search(r"jobs\.(py|js):\d+, the function draws a random value.*ctx\.uuid", site.stall(site.start("draws")).message)
 
 
 def test_a_step_with_a_compensation_does_not_begin_on_such_a_server_even_if_it_chooses_to_fail(site):

@@ -53,7 +53,7 @@ def test_changed_code_and_an_unread_history_use_up_no_attempt(site):
     assert [(entry["what"], entry["attempt"]) for entry in site.ledger()] == [("charge", 1)]
 
     site.failures.clear()
-    failure(site.start("chooses", None))
+    failure(site.start("chooses", "fail"))
     assert [one.source for one in site.failures] == ["", ""]
 
 

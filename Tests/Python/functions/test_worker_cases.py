@@ -2,6 +2,7 @@
 
 import signal
 import subprocess
+import time
 
 import grpc
 import pytest
@@ -110,14 +111,43 @@ def test_a_compensation_that_reads_an_unknown_key_pauses_even_if_it_catches_the_
 
 
 @pytest.mark.parametrize("is_bound", [False, True])
-def test_a_step_without_a_safe_key_pauses_and_starts_no_compensation(site, is_bound):
+def test_a_step_without_a_key_pauses_even_if_its_app_chooses_to_fail(site, is_bound):
     site.worker()
     run = site.start("repeats", is_bound)
     site.await_effect("mail")
     run.signal("go")
-    assert "raftoral step complete" in await_pause(site, run, "UnknownKey")
+    assert "item.id" in (message := await_pause(site, run, "UnknownKey")) and "raftoral step retry" in message
     site.command("step", "complete", run.id, "--result", '"by hand"')
     assert result(run) == "by hand" and site.effects(run) == ["mail"]
+
+
+def test_a_registered_compensation_waits_for_the_body_of_an_attempt_that_has_timed_out(site):
+    site.worker()
+    run = site.start("books")
+    site.await_effect("aborted")
+    # The worker has had the time to report, once it has timed another attempt out.
+    assert failure(site.start("stages", [{"name": "other", "gate": "slow", "timeout": 0.5}])).type == "TimedOut"
+    site.open_gate("slow")
+    assert failure(run).message == "declined" and site.effects(run) == ["aborted", "reserved", "released"]
+
+
+@pytest.mark.parametrize(("delay", "expected"), [(7_200, 7_200), (1e12, 86_400)])
+def test_a_step_names_the_delay_before_its_next_attempt_up_to_a_day(site, delay, expected):
+    def retrying():
+        pending = site.player(run).call("DescribeWorkflowExecution", execution={"workflow_id": run.id}).pending_activities
+        return [one for one in pending if one.attempt == 2]
+
+    site.worker()
+    run = site.start("throttled", delay, 0.01)
+    [step] = wait_for("the failure", retrying)
+    assert step.last_failure.message == "rate limit" and site.effects(run) == ["call"]
+    assert step.next_attempt_schedule_time.seconds - time.time() == pytest.approx(expected, abs=PATIENCE)
+
+
+def test_a_delay_that_has_passed_replaces_a_long_backoff(site):
+    site.worker()
+    result(site.start("throttled", -5, 3_600))
+    assert [entry["attempt"] for entry in site.ledger()] == [1, 2]
 
 
 def test_waiting_steps_stay_in_their_queue_by_priority_and_see_the_variables_of_their_function(site):

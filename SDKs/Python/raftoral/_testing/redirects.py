@@ -86,8 +86,11 @@ class Redirect:
                 await self.own_worker.enter_async_context(StrictWorker(self.app, self.client, self.options, self.steps).running())
 
     def takes(self, settings: Settings, has_address: bool) -> bool:
-        """The tests of an app that is not strict may rely on reaching the cluster of their environment."""
-        return (self.takes_all or self.app._is_strict and not has_address) and settings.addresses != self.client.settings.addresses
+        return (self.takes_all or not has_address) and settings.addresses != self.client.settings.addresses
+
+    def replaces(self, client: Client) -> bool:
+        """For a client that has connected before the test began. That of another test stays."""
+        return not isinstance(client, StrictClient) and self.takes(client.settings, has_address=True)
 
     def guest(self) -> Client:
         guest = _Guest(self.client)

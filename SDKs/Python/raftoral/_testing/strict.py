@@ -2,17 +2,12 @@
 
 import asyncio
 import copy
-import functools
-import sys
-import traceback
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 
 from .._app import App
 from .._client.client import Client
 from .._errors import UsageError
-from .._replay.internals import frame_at, running_loop
-from .._replay.loop import IO_REMEDY, RunLoop
 from .._replay.run import Run
 from .._wire import schema as pb
 from .._wire import values
@@ -24,42 +19,6 @@ from .._worker.worker import ServeOptions, Worker
 
 _SKIP = copy.copy(pb.Sleep)
 _SKIP.path = pb.Sleep.path.replace("/Sleep", "/UnlockTimeSkippingWithSleep")
-_IO_EVENTS = {
-    "socket.connect",
-    "socket.getaddrinfo",
-    "socket.sendto",
-    "subprocess.Popen",
-    "os.system",
-    "sqlite3.connect",
-    "time.sleep",
-    "open",
-}
-# Imports, logs, tracebacks and debuggers read and write files, too.
-_EXCUSED_MODULES = (
-    "importlib",
-    "_frozen_importlib",
-    "logging",
-    "linecache",
-    "zoneinfo",
-    "bdb",
-    "coverage",
-    "pydantic.",
-    "pydantic_core",
-    "_pytest.assertion",
-)
-
-
-@functools.cache
-def _watch_io() -> None:
-    """An audit hook slows the whole process down and cannot be removed, so only tests have it."""
-
-    def hook(event: str, _: object) -> None:
-        if event in _IO_EVENTS and isinstance(loop := running_loop(), RunLoop):
-            callers = (frame.f_globals.get("__name__", "") for frame, _ in traceback.walk_stack(frame_at()))
-            if not any(name.startswith(_EXCUSED_MODULES) for name in callers):
-                loop.refuse(IO_REMEDY)
-
-    sys.addaudithook(hook)
 
 
 class StrictClient(Client):
@@ -120,7 +79,6 @@ class StrictWorker(Worker):
         self.mistake, self.bodies = client.mistake, bodies
         self.arguments: dict[tuple[str, str], str] = {}
         self.observer = self.compare
-        _watch_io()
 
     def takes_start(self, function: Any) -> bool:
         return False

@@ -24,9 +24,9 @@ _FOREIGN_SHARE_MAX = 0.5
 
 
 class Emitter:
-    def __init__(self, lease: Lease, is_aborted: Callable[[], bool], is_overdue: Callable[[], bool]) -> None:
+    def __init__(self, lease: Lease, is_aborted: Callable[[], bool]) -> None:
         self.lease, self.client, self.task = lease, lease.client, lease.task
-        self.is_aborted, self.is_overdue = is_aborted, is_overdue
+        self.is_aborted = is_aborted
         self.lock, self.is_finished = threading.Lock(), asyncio.Event()
         self.unsent: collections.deque[bytes] = collections.deque()
         self.byte_count = self.sequence = 0
@@ -86,7 +86,7 @@ class Emitter:
                 refusal_count += self.lease.answered > heard
                 heard = self.lease.answered
                 is_passing = error.code in PASSING_CODES or error.code == "UNAUTHENTICATED"
-                if not is_passing or refusal_count >= REFUSAL_COUNT_MAX or self.client.channel.is_closed or self.is_overdue():
+                if not is_passing or refusal_count >= REFUSAL_COUNT_MAX or self.client.channel.is_closed or self.lease.is_upload_overdue():
                     raise
             await asyncio.sleep(RESEND_SECONDS)
 

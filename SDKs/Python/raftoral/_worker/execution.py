@@ -1,4 +1,4 @@
-"""One attempt: it runs the body within its timeout and its lease, and reports the outcome."""
+"""One attempt: it turns what happens into the events of phases.py, and performs their actions."""
 
 import asyncio
 import functools
@@ -11,22 +11,16 @@ from typing import Any, Literal, Protocol
 from .._client.client import Client
 from .._errors import CallError, UsageError, log
 from .._replay.operations import Step
-from .._wire import schema as pb
 from .._wire import values
-from .._wire.failures import ending, new_failure
-from .._wire.names import OWN_TIMEOUT_ENTRY, UNBEGUN_SOURCE
+from .._wire.names import UNBEGUN_SOURCE
 from . import reports
 from .attempt import Attempt, Middleware, current
 from .emitter import Emitter
 from .lease import Lease
+from .mistakes import Arguments
+from .phases import Abortion, Action, Event, Phase, patience, transition
 from .threads import Threads
 
-_REASONS = {
-    "lost": "the attempt has lost its lease",
-    "timeout": "the attempt has timed out",
-    "shutdown": "the worker has shut down",
-    "late": "the worker could not begin the attempt in time",
-}
 _STATE_REMEDY = (
     "a step or a query has changed ctx.state, which no replay repeats: "
     "deploy a step that returns the value for the method to store, and run 'raftoral step retry'"
@@ -38,9 +32,7 @@ _LOSS_REMEDY = (
 )
 # Any other attempt that still waits this long before its timeout is given back, while the server still takes it.
 _RETURN_SECONDS = 1
-# A thread cannot be stopped. After the grace of a shutdown, its attempt is reported without it this much later.
-ABORT_SECONDS = 1
-Abortion = Literal["cancelled", "lost", "timeout", "shutdown", "late"]
+_WITH_BODY = Phase.RUNNING, Phase.STOPPING, Phase.ABANDONED, Phase.ORPHANED
 _emitter_lock = threading.Lock()
 
 
@@ -52,6 +44,7 @@ class Pool(Protocol):
     middleware: Sequence[Middleware]
     # Unlike tracing, the user's middleware may act.
     has_user_middleware: bool
+    finds_mistakes: bool
     finish: Callable[["Execution", reports.Completed], None]
 
     def report(self, workflow_id: str, error: BaseException) -> None: ...
@@ -62,105 +55,98 @@ class Pool(Protocol):
 
 class Execution:
     step: Step
+    phase = Phase.WAITING
+    # The first reason to stop, and when the report no longer waits for the body.
+    abortion: Abortion | None = None
+    abandon_at = math.inf
+    # The body has seen the abortion, so its result may be incomplete.
+    knows_abortion = False
+    # When the body or a middleware began, and when the body returned in its thread. A busy event loop hears of both much later.
+    began: float | None = None
+    returned: float | None = None
+    # How the body has ended.
+    result: object = None
+    error: BaseException | None = None
+    # Why the step pauses, if it has read a key that nobody knows.
+    unknown_key: UsageError | None = None
     # What only this worker can tell the server. An abortion is no news, because the end of the lease has the same effect.
     news: Literal["result", "failure", "unused hand-out"] | None = None
-    abandon_at = upload_until = math.inf
-    # Then a late result may be that of half the work.
-    knows_abortion = False
-    is_given_up = False
+    runner: asyncio.Task[None] | None = None
+    emitter: Emitter | None = None
 
     def __init__(self, pool: Pool, lease: Lease) -> None:
         self.pool, self.lease, self.task = pool, lease, lease.task
         self.loop = pool.client.channel.loop
         self.arrived = self.loop.time()
-        self.abortion: Abortion | None = None
-        self.runner: asyncio.Task[None] | None = None
-        self.emitter: Emitter | None = None
-        # Why the step pauses, if it has read a key that nobody knows.
-        self.unknown_key: UsageError | None = None
-        # When the body or a middleware began.
-        self.began: float | None = None
-        self.is_in_body = self.has_returned = self.is_reported = self.is_delivered = False
 
     def __str__(self) -> str:
         return f"attempt {self.task.attempt} of {self.task.activity_id} in {self.task.workflow_execution.workflow_id!r}"
 
-    @functools.cached_property
-    def has_own_timeout(self) -> bool:
-        """Then only the body counts, and neither a wait before it nor the upload after it."""
-        return OWN_TIMEOUT_ENTRY in self.task.retry_policy.non_retryable_error_types
+    def advance(self, event: Event) -> Action | None:
+        self.phase, action = transition(self.phase, event)
+        return action
 
-    def give_back(self, error: BaseException) -> None:
-        """Another worker, or this one after a rollback, may have the right code."""
-        failure = reports.without_payloads(new_failure(error))
-        failure.application_failure_info.non_retryable = False
-        self.report(reports.Failed(failure=failure))
+    def refuse(self, error: BaseException) -> None:
+        """Its step is not found. Another worker, or this one after a rollback, may have the right code."""
+        if self.advance("refuse") == "report outcome":
+            self.send(reports.of_refusal(error))
 
-    def begin(self) -> None:
-        self.runner = self.loop.create_task(self.run(), context=self.step.context_over(self.pool.client.channel.context))
+    def admit(self) -> None:
+        if self.advance("admit") == "check lease":
+            self.check_lease()
+
+    def check_lease(self) -> None:
+        if self.lease.is_fresh(self.loop.time()) and self.advance("confirm") == "begin body":
+            self.runner = self.loop.create_task(self.run(), context=self.step.context_over(self.pool.client.channel.context))
 
     async def run(self) -> None:
         try:
-            report = await self.outcome()
+            # An abortion may precede the task's first turn.
+            pause, event = await self.perform() if self.phase is Phase.RUNNING else (None, "throw")
+            action = self.advance(event)
+            if action == "report outcome":
+                await self.report_outcome(pause)
+            elif action == "forget":
+                self.pool.forget(self)
+            elif self.phase is Phase.HOLDING:
+                self.news = "result"
             if self.emitter:
                 await self.emitter.finish()
-            if self.is_reported and isinstance(report, reports.Completed):
-                # The first report may have paused the step, and a late result answers that pause.
-                while not self.is_delivered:
-                    await asyncio.sleep(0.1)
-                self.is_reported = self.is_delivered = False
-            self.report(report)
+            if action == "report abortion":
+                self.report_abortion()
         finally:
-            self.runner = None
+            # The task and the traceback refer to this object, and only the garbage collector would free such a cycle.
+            self.runner = self.error = None
             self.pool.vacate(self)
-            if self.is_delivered or not self.is_reported:
-                self.pool.forget(self)
 
-    async def outcome(self) -> reports.Report:
-        # A task that has been under way for long may belong to another worker by now.
-        while not self.abortion and self.loop.time() - self.lease.confirmed > self.lease.seconds * 2 / 3:
-            await asyncio.sleep(0.02)
-        self.obey_server()
-        if self.abortion:
-            return self.aborted(self.abortion)
+    async def perform(self) -> tuple[reports.Failed | None, Event]:
+        """Runs the middleware and the body. They may have acted in spite of a mistake, so that pauses the step."""
         current.set(attempt := Attempt(self))
         call: Callable[[], Awaitable[Any]] = self.call_body
         for wrapper in reversed(self.pool.middleware) if self.pool.middleware else ():
             call = functools.partial(wrapper, attempt, call)
         if self.pool.has_user_middleware:
             self.began = self.loop.time()
-        self.is_in_body = True
-        result, error = None, None
+        arguments = Arguments(self.step) if self.pool.finds_mistakes else None
         try:
-            result = await self.pool.threads.queries.around(call)
+            self.result = await self.pool.threads.queries.around(call)
         except (KeyboardInterrupt, SystemExit, GeneratorExit):
             raise
-        except BaseException as raised:  # noqa: BLE001
-            error = raised
-        self.is_in_body = False
-        self.has_returned = True
+        except BaseException as error:  # noqa: BLE001
+            self.error = error
         if self.unknown_key:
-            self.news = "failure"
-            return reports.pause("UnknownKey", str(self.unknown_key))
+            return self.key_pause(), "doubt"
         if self.step.run.has_foreign_change():
-            self.news = "failure"
-            return reports.pause("ChangedState", _STATE_REMEDY)
-        if self.abortion and (error is not None or self.is_reported and (self.knows_abortion or not self.lease.is_last())):
-            return self.aborted(self.abortion)
-        self.news = "result" if error is None else "failure"
-        if error is None:
-            return await reports.of_result(self.pool.client, self.step, result, self.is_upload_overdue)
-        (log.error if isinstance(error, UsageError) else log.warning)("%s has failed", str(self), exc_info=error)
-        return await reports.of_error(self.pool.client, self.step, error, self.is_upload_overdue, self.lease.is_last())
+            return reports.pause("ChangedState", _STATE_REMEDY), "doubt"
+        if arguments and (change := arguments.change()):
+            return reports.pause("ChangedArgument", change), "doubt"
+        if self.error is not None:
+            return None, "throw"
+        return None, "doubt" if self.abortion and (self.knows_abortion or not self.lease.is_last()) else "return"
 
-    def is_upload_overdue(self) -> bool:
-        if self.lease.is_void or self.lease.is_reset:
-            self.limit_upload()
-        return self.loop.time() > self.upload_until
-
-    def limit_upload(self) -> None:
-        """A stopping worker waits for `timeout`. The second half is for the pause, without which the body would run again."""
-        self.upload_until = min(self.upload_until, self.loop.time() + self.pool.client.settings.timeout / 2)
+    def key_pause(self) -> reports.Failed:
+        self.news = "failure"
+        return reports.pause("UnknownKey", str(self.unknown_key))
 
     def call_body(self) -> Awaitable[Any]:
         body, args, kwargs = self.step.call
@@ -172,10 +158,10 @@ class Execution:
 
     async def call_in_thread(self, body: Callable[[], Any]) -> Any:
         def timed() -> Any:
-            # Beside busy threads, the event loop hears of the start and the end much later.
             self.began = self.began or self.loop.time()
             result = body()
-            self.has_returned = not (self.pool.has_user_middleware or inspect.isawaitable(result))
+            if not (self.pool.has_user_middleware or inspect.isawaitable(result)):
+                self.returned = self.loop.time()
             return result
 
         result = await self.pool.threads.run(timed)
@@ -189,21 +175,28 @@ class Execution:
         self.knows_abortion |= self.abortion is not None
         return result
 
-    def aborted(self, reason: Abortion) -> reports.Report:
-        if reason == "cancelled":
-            return reports.Cancelled()
-        if reason == "timeout" and self.has_own_timeout:
-            info = pb.TimeoutFailureInfo(timeout_type=pb.TIMEOUT_TYPE_START_TO_CLOSE)
-            return reports.Failed(failure=pb.Failure(message=_REASONS[reason], timeout_failure_info=info))
-        return reports.Failed(failure=ending("Aborted", _REASONS[reason]))
+    async def report_outcome(self, pause: reports.Failed | None = None) -> None:
+        error = self.error
+        self.news = "failure" if pause or error is not None else "result"
+        report: reports.Report
+        if pause:
+            report = pause
+        elif error is None:
+            report = await reports.of_result(self.lease, self.step, self.result)
+        else:
+            (log.error if isinstance(error, UsageError) else log.warning)("%s has failed", str(self), exc_info=error)
+            report = await reports.of_error(self.lease, self.step, error)
+        if self.emitter:
+            await self.emitter.finish()
+        self.send(report)
 
-    def report(self, report: reports.Report) -> None:
-        """Only the first report counts."""
-        if self.is_reported:
-            return
-        self.is_reported = True
-        # An attempt that is abandoned has a thread, which may be just about to begin.
-        if self.began is None and not self.is_in_body and isinstance(report, reports.Failed):
+    def report_abortion(self) -> None:
+        assert self.abortion
+        self.send(self.key_pause() if self.unknown_key else reports.of_abortion(self.abortion, self.lease.has_own_timeout))
+
+    def send(self, report: reports.Report) -> None:
+        # An abandoned attempt has a thread, which may be just about to begin.
+        if self.began is None and self.phase is not Phase.ABANDONED and isinstance(report, reports.Failed):
             report.failure.source = UNBEGUN_SOURCE
             self.news = "unused hand-out"
         if isinstance(report, reports.Completed) and not self.emitter and not self.abortion:
@@ -212,73 +205,82 @@ class Execution:
             reports.Delivery(self.lease, report, self.delivered, self.emitter.sequence if self.emitter else 0).send()
 
     def delivered(self, report: reports.Report, error: CallError | None) -> None:
-        self.is_delivered = True
-        if not self.runner:
-            self.pool.forget(self)
         is_result = isinstance(report, reports.Completed)
         if not is_result and (reason := reports.pause_reason(report)):
             self.pool.report(self.task.workflow_execution.workflow_id, UsageError(f"{self.task.activity_id} pauses: {reason}"))
-        if error and not self.is_given_up and (not self.abortion or is_result and self.abortion != "cancelled"):
+        if error and self.phase is not Phase.DONE and (not self.abortion or is_result and self.abortion != "cancelled"):
             log.warning("the outcome of %s may not be recorded: %s. %s", str(self), error, _LOSS_REMEDY)
+        action = self.advance("deliver")
+        if action == "forget":
+            self.pool.forget(self)
+        elif action == "report outcome":
+            self.pool.client.channel.spawn(self.report_outcome())
+        elif action == "release slot":
+            # Its body occupies a thread or the event loop, so the slot stays taken until it ends.
+            self.news = None
 
     def give_up(self) -> None:
-        self.is_given_up = True
-        log.error("the worker has stopped before the cluster confirmed the %s of %s. %s", self.news, str(self), _LOSS_REMEDY)
+        if self.advance("give up") == "warn":
+            log.error("the worker has stopped before the cluster confirmed the %s of %s. %s", self.news, str(self), _LOSS_REMEDY)
+
+    def is_delivering(self) -> bool:
+        has_ended = self.returned is not None and self.phase in (Phase.RUNNING, Phase.STOPPING)
+        return has_ended or self.phase in (Phase.ABANDONED, Phase.HOLDING, Phase.REPORTING)
 
     def emit(self, value: object) -> None:
         with _emitter_lock:
-            if not self.is_in_body:
+            if self.phase not in _WITH_BODY:
                 return
-            self.emitter = self.emitter or Emitter(self.lease, lambda: self.abortion is not None, self.is_upload_overdue)
+            self.emitter = self.emitter or Emitter(self.lease, lambda: self.abortion is not None)
         self.emitter.add(values.to_json(value))
 
     def abort(self, reason: Abortion) -> None:
         if reason == "shutdown":
-            self.limit_upload()
-        # A cancelled or bound body may still act, so a compensation has to wait for its end or for its lease.
-        if reason == "shutdown" and self.is_in_body and not self.step.is_in_saga and self.abortion != "cancelled":
-            self.abandon_at = min(self.abandon_at, self.loop.time() + ABORT_SECONDS)
-        if self.abortion:
-            return
-        self.abortion = reason
-        if self.runner and self.is_in_body:
-            self.knows_abortion |= not self.step.needs_thread
-            self.runner.cancel()
-        elif not self.runner and not self.is_reported:
-            # Its slot or its history may come only after the worker has gone.
-            self.report(self.aborted(reason))
+            self.lease.limit_upload()
+        self.abortion = self.abortion or reason
+        action = self.advance("abort")
+        if action == "report abortion":
+            self.report_abortion()
             self.pool.vacate(self)
+        elif action == "stop body" and self.runner:
+            self.knows_abortion |= not self.step.needs_thread
+            # A task that is cancelled before its first turn never runs, and would report nothing.
+            if inspect.getcoroutinestate(self.runner.get_coro()) != inspect.CORO_CREATED:  # type: ignore[arg-type]
+                self.runner.cancel()
+        if self.phase is Phase.STOPPING:
+            is_awaited = self.step.is_in_saga and not self.lease.is_void or reason == "shutdown" and self.abortion == "cancelled"
+            self.abandon_at = min(self.abandon_at, self.loop.time() + patience(reason, is_awaited))
 
-    def obey_server(self) -> None:
+    def heard(self) -> None:
+        """A heartbeat has ended."""
         if self.lease.is_cancelled:
             self.abort("cancelled")
-        elif self.lease.is_void or self.lease.is_reset:
+        if self.lease.is_void or self.lease.is_reset:
+            self.lease.limit_upload()
             self.abort("lost")
+        self.check_lease()
 
     def tick(self, now: float, is_starved: bool) -> None:
         """A starved event loop cannot tell whether a lease has ended, unless the server says so."""
-        if self.is_delivered:
+        if self.phase in (Phase.ORPHANED, Phase.DONE):
             return
-        self.obey_server()
-        if not self.has_returned and not self.is_reported:
+        if not self.is_delivering():
             self.check_timeout(now)
-            silence = now - max(self.lease.confirmed, 0 if self.is_in_body else self.arrived)
+            silence = now - max(self.lease.confirmed, 0 if self.runner else self.arrived)
             if silence > self.lease.seconds and not is_starved and not self.lease.outlasts_silence(now):
-                self.abort("lost")
-            if now > self.abandon_at:
-                self.report(self.aborted("shutdown"))
-        self.lease.renew_if_due(now)
+                self.abort("silent")
+            if self.loop.time() >= self.abandon_at and self.advance("abandon") == "report abortion":
+                self.report_abortion()
+        self.lease.renew_if_due(now, then=self.heard)
 
     def check_timeout(self, now: float) -> None:
         span = self.task.start_to_close_timeout
         waited, timeout = now - self.arrived, span.seconds + span.nanos / 1e9 or math.inf
         if waited <= max(timeout - _RETURN_SECONDS, timeout / 2):
             return
-        if self.has_own_timeout:
+        if self.lease.has_own_timeout:
             if self.began is not None and now - self.began > timeout:
                 self.abort("timeout")
-                if not self.step.is_in_saga:
-                    self.report(self.aborted("timeout"))
         elif waited > timeout + 0.1:
             self.abort("timeout")
         elif self.began is None and self.pool.client.limits.pauses_steps:

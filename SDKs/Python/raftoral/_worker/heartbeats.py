@@ -1,7 +1,7 @@
 """The heartbeats of one attempt. One that gets no answer is sent again through the next node, and any answer counts."""
 
 import abc
-import functools
+from collections.abc import Callable
 
 from .._errors import CallError
 from .._wire import schema as pb
@@ -29,7 +29,8 @@ class Heartbeats(abc.ABC):
     @abc.abstractmethod
     def heartbeat(self) -> bytes: ...
 
-    def renew_if_due(self, now: float, share: float = 1 / 3) -> None:
+    def renew_if_due(self, now: float, share: float = 1 / 3, then: Callable[[], None] = lambda: None) -> None:
+        """Calls `then` when the heartbeat has ended."""
         if now - self.answered < self.seconds * share:
             return
         if self.sent is not None:
@@ -39,7 +40,11 @@ class Heartbeats(abc.ABC):
                 return
             self.channel.leave(self.turn)
         self.sent, self.ticked, self.waited = now, now, 0
-        renewed = functools.partial(self.renewed, now)
+
+        def renewed(error: CallError | None, answer: pb.RecordActivityTaskHeartbeatResponse) -> None:
+            self.renewed(now, error, answer)
+            then()
+
         self.channel.send(pb.RecordActivityTaskHeartbeat, self.heartbeat(), renewed, self.seconds * 2 / 3, 0, is_paced=False)
         self.turn = self.channel.turn
 

@@ -1,9 +1,11 @@
 """The lease of one attempt, which heartbeats renew."""
 
+import math
+
 from .._client.client import Client
 from .._errors import CallError
 from .._wire import schema as pb
-from .._wire.names import PAUSE_ENTRY
+from .._wire.names import OWN_TIMEOUT_ENTRY, PAUSE_ENTRY
 from .heartbeats import Heartbeats
 
 # For this long, attempts continue without a lease after a cluster has announced a planned switch.
@@ -11,6 +13,9 @@ SWITCH_SECONDS_MAX = 600
 
 
 class Lease(Heartbeats):
+    # When the upload of its outcome is given up.
+    upload_until = math.inf
+
     def __init__(self, client: Client, task: pb.PollActivityTaskQueueResponse, sent: float, default_seconds: float) -> None:
         self.client, self.task = client, task
         # What the answers to heartbeats have asked for.
@@ -28,6 +33,21 @@ class Lease(Heartbeats):
         if not error:
             self.is_cancelled |= answer.cancel_requested
             self.is_reset |= answer.activity_reset
+
+    def is_fresh(self, now: float) -> bool:
+        return now - self.confirmed <= self.seconds * 2 / 3
+
+    @property
+    def has_own_timeout(self) -> bool:
+        """Then only the body counts, and neither a wait before it nor the upload after it."""
+        return OWN_TIMEOUT_ENTRY in self.task.retry_policy.non_retryable_error_types
+
+    def limit_upload(self) -> None:
+        """A stopping worker waits for `timeout`. The second half is for the pause, without which the body would run again."""
+        self.upload_until = min(self.upload_until, self.channel.loop.time() + self.client.settings.timeout / 2)
+
+    def is_upload_overdue(self) -> bool:
+        return self.channel.loop.time() > self.upload_until
 
     def is_last(self) -> bool:
         """An operator's retry grants all attempts again, and their numbers continue."""

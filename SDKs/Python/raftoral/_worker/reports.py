@@ -7,18 +7,20 @@ from collections.abc import Callable
 from typing import Any
 
 from .._client.client import Client
-from .._errors import CallError, Unstorable, UsageError
+from .._errors import CallError, RetryLater, Unstorable, UsageError
 from .._replay import results
 from .._replay.operations import Step
 from .._replay.raised import step_failure
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.channel import PASSING_CODES
-from .._wire.failures import new_failure
+from .._wire.failures import ending, new_failure
+from .._wire.messages import duration
 from .._wire.names import BATCH_COUNT_MARK, PAUSE_SOURCE
 from .._wire.pool import Method
 from .._wire.uplink import SMALL_BYTE_COUNT_MAX
 from .lease import Lease
+from .phases import Abortion
 
 Completed = pb.RespondActivityTaskCompletedRequest
 Failed = pb.RespondActivityTaskFailedRequest
@@ -36,6 +38,15 @@ CODEC_RETRY_SECONDS = (0.1, 0.5, 2.5)
 RESEND_SECONDS = 0.5
 # While it retries a step, the server keeps only the beginning of a larger failure, and so loses the innermost frames.
 RETRIED_FAILURE_BYTE_COUNT_MAX = 4 << 10
+# The delay that a step names is cut to this, because it often comes from another service.
+RETRY_DELAY_SECONDS_MAX = 86_400
+_REASONS = {
+    "lost": "the attempt has lost its lease",
+    "silent": "the attempt has lost its lease",
+    "timeout": "the attempt has timed out",
+    "shutdown": "the worker has shut down",
+    "late": "the worker could not begin the attempt in time",
+}
 _METHODS: dict[type[Report], Method[Any, Any]] = {
     Completed: pb.RespondActivityTaskCompleted,
     Failed: pb.RespondActivityTaskFailed,
@@ -63,15 +74,30 @@ def _unstorable(error: BaseException) -> Failed:
     return pause("UnstorableResult", f"the step has acted, but its result is not stored: {new_failure(error).message}")
 
 
-def without_payloads(failure: pb.Failure) -> pb.Failure:
+def _without_payloads(failure: pb.Failure) -> pb.Failure:
     failure.ClearField("cause")
     if failure.HasField("application_failure_info"):
         failure.application_failure_info.ClearField("details")
     return failure
 
 
+def of_refusal(error: BaseException) -> Failed:
+    failure = _without_payloads(new_failure(error))
+    failure.application_failure_info.non_retryable = False
+    return Failed(failure=failure)
+
+
+def of_abortion(reason: Abortion, has_own_timeout: bool) -> Report:
+    if reason == "cancelled":
+        return Cancelled()
+    if reason == "timeout" and has_own_timeout:
+        info = pb.TimeoutFailureInfo(timeout_type=pb.TIMEOUT_TYPE_START_TO_CLOSE)
+        return Failed(failure=pb.Failure(message=_REASONS[reason], timeout_failure_info=info))
+    return Failed(failure=ending("Aborted", _REASONS[reason]))
+
+
 def _shortened(report: Failed, error: BaseException) -> Failed:
-    without_payloads(report.failure).ClearField("stack_trace")
+    _without_payloads(report.failure).ClearField("stack_trace")
     report.failure.message += f" (its details are not stored: {new_failure(error).message})"
     return report
 
@@ -85,23 +111,24 @@ def _has_store(client: Client, step: Step) -> bool:
     return client.settings.store is not None and step.run.rules.has_references
 
 
-async def _upload(client: Client, report: Report, is_overdue: Callable[[], bool]) -> None:
+async def _upload(lease: Lease, report: Report) -> None:
     """Outlasts any outage of the store, while heartbeats keep the attempt."""
-    upload = client.channel.spawn(client.channel.transfers.offload(report, math.inf))
+    upload = lease.channel.spawn(lease.channel.transfers.offload(report, math.inf))
     try:
         while not (await asyncio.wait([upload], timeout=0.1))[0]:
-            if is_overdue():
+            if lease.is_upload_overdue():
                 raise _Overdue("the attempt has ended before the store took the value: check the store and the worker's log")
         upload.result()
     finally:
         upload.cancel()
 
 
-async def _encode(client: Client, step: Step, report: Report, is_overdue: Callable[[], bool]) -> None:
+async def _encode(lease: Lease, step: Step, report: Report) -> None:
+    client = lease.client
     for wait in (*CODEC_RETRY_SECONDS, None):
         try:
             if _has_store(client, step) and client.channel.transfers.is_large(report):
-                await _upload(client, report, is_overdue)
+                await _upload(lease, report)
             if not client.settings.codec:
                 return
             # A codec that fails may have changed its arguments.
@@ -115,8 +142,8 @@ async def _encode(client: Client, step: Step, report: Report, is_overdue: Callab
             return
 
 
-async def of_result(client: Client, step: Step, result: object, is_overdue: Callable[[], bool]) -> Report:
-    report = Completed()
+async def of_result(lease: Lease, step: Step, result: object) -> Report:
+    client, report = lease.client, Completed()
     packed, run = report.result, step.run
     try:
         # An adapter returns this for a body that has acted, and whose outcome it cannot record.
@@ -128,7 +155,7 @@ async def of_result(client: Client, step: Step, result: object, is_overdue: Call
         if step.has_other_arguments:
             values.put(step.digest, packed.payloads.add())
         if client.settings.codec or client.settings.store:
-            await _encode(client, step, report, is_overdue)
+            await _encode(lease, step, report)
             packed = report.result
         size = packed.ByteSize()
         if size > client.limits.payload_bytes or not run.take_room(size, client.limits.history_bytes):
@@ -154,13 +181,17 @@ def _shorten_tracebacks(failure: pb.Failure) -> None:
         longest.stack_trace = "".join(longest.stack_trace.partition("\n  File ")[1:])[1:]
 
 
-async def of_error(client: Client, step: Step, error: BaseException, is_overdue: Callable[[], bool], is_last: bool) -> Report:
+async def of_error(lease: Lease, step: Step, error: BaseException) -> Report:
     report = Failed(failure=step_failure(step, error, step.run.has_store))
-    if not (is_last or report.failure.application_failure_info.non_retryable):
+    if isinstance(error, RetryLater):
+        # To the server, 0 means no delay of its own.
+        delay = duration(min(max(0.001, error.delay), RETRY_DELAY_SECONDS_MAX))
+        report.failure.application_failure_info.MergeFrom(pb.ApplicationFailureInfo(next_retry_delay=delay))
+    if not (lease.is_last() or report.failure.application_failure_info.non_retryable):
         _shorten_tracebacks(report.failure)
     try:
-        if client.settings.codec or client.settings.store:
-            await _encode(client, step, report, is_overdue)
+        if lease.client.settings.codec or lease.client.settings.store:
+            await _encode(lease, step, report)
     except _Overdue as problem:
         return _unstorable(problem)
     except Exception as problem:  # noqa: BLE001

@@ -43,9 +43,10 @@ Replayed = Callable[[Run, BaseException | None], None]
 class Runs:
     makes_forecasts = False
 
-    def __init__(self, worker: RunWorker, cached_count: int) -> None:
+    def __init__(self, worker: RunWorker, cached_count: int, run_class: type[Run] = Run) -> None:
         internals.check()
         self.worker, self.cache = worker, Cache(cached_count)
+        self.run_class = run_class
         self.large = LargeValues(worker.client)
         self.points = Points()
         self.stalls = Stalls()
@@ -71,7 +72,7 @@ class Runs:
         return current.entry if current else self.cache.entries.get(run_id)
 
     def new_run(self, execution: pb.WorkflowExecution) -> Run:
-        run = Run(self.worker, execution.workflow_id)
+        run = self.run_class(self.worker, execution.workflow_id)
         run.has_store = self.worker.client.settings.store is not None
         run_id = execution.run_id
         # Our own server also counts the results of other copies and workers.

@@ -15,6 +15,7 @@ from .attempt import Middleware
 from .execution import Execution
 from .keeper import Keeper
 from .lease import Lease
+from .phases import Phase
 from .polls import Poller, Polls, share
 from .reports import Completed
 from .threads import Threads
@@ -30,6 +31,8 @@ Finish = Callable[[Execution, Completed], None]
 
 
 class _Worker(Poller, Protocol):
+    finds_mistakes: bool
+
     def report(self, workflow_id: str, error: BaseException) -> None: ...
 
 
@@ -38,7 +41,7 @@ class Steps:
         self, worker: _Worker, find_step: FindStep, finish: Finish, slot_count: int, thread_count: int | None, middleware: Sequence[Middleware]
     ) -> None:
         self.worker, self.find_step, self.finish = worker, find_step, finish
-        self.report = worker.report
+        self.report, self.finds_mistakes = worker.report, worker.finds_mistakes
         self.client: Client = worker.client
         self.slot_count = slot_count
         self.has_default_threads = thread_count is None
@@ -141,8 +144,8 @@ class Steps:
     def found(self, execution: Execution, step: Step | BaseException) -> None:
         self.unknown.discard(execution)
         if isinstance(step, BaseException):
-            execution.give_back(step)
-        elif not execution.is_reported:
+            execution.refuse(step)
+        elif execution.phase is Phase.WAITING:
             self.admit(execution, step)
         if self.is_short:
             self.poll()
@@ -151,7 +154,7 @@ class Steps:
         execution.step = step
         step.run.hold()
         if not self.begin(execution):
-            self.surplus[execution] = execution.loop.time() + (SURPLUS_SECONDS_MAX if execution.has_own_timeout else 0)
+            self.surplus[execution] = execution.loop.time() + (SURPLUS_SECONDS_MAX if execution.lease.has_own_timeout else 0)
 
     def begin(self, execution: Execution) -> bool:
         """Returns False if it has no room."""
@@ -164,7 +167,7 @@ class Steps:
             self.in_threads.add(execution)
             self.engage_keeper()
         self.running.add(execution)
-        execution.begin()
+        execution.admit()
         return True
 
     def engage_keeper(self) -> None:
@@ -226,7 +229,7 @@ class Steps:
     def is_delivering(self) -> bool:
         """News is worth waiting for in an outage, too. Any other report is only while its lease lasts."""
         now = self.client.channel.loop.time()
-        leases = (one.lease for one in self.attempts if (one.has_returned or one.is_reported) and not one.is_delivered)
+        leases = (one.lease for one in self.attempts if one.is_delivering())
         return bool(self.unconfirmed()) or any(now - lease.confirmed < lease.seconds for lease in leases)
 
     def abandon(self) -> None:

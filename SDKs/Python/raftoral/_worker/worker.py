@@ -24,8 +24,9 @@ from . import forks
 from .attempt import Middleware
 from .builds import warn_of_first_build
 from .cache import CACHED_RUN_COUNT
-from .execution import ABORT_SECONDS
 from .finishes import Finishes
+from .mistakes import WatchedRun
+from .phases import ABORT_SECONDS
 from .polls import Polls
 from .runs import Runs
 from .steps import Steps
@@ -88,7 +89,7 @@ class Worker:
     observer: Callable[[Run, str, object], None] | None = None
 
     def __init__(self, app: _App, client: Client, options: ServeOptions, is_deployed: bool = True) -> None:
-        """A worker that is not deployed has no build, and declares no schedules."""
+        """The worker of a test is not deployed: it has no build, and declares no schedules."""
         if is_deployed:
             _check_gevent(app)
         self.schedules = app._schedules if is_deployed else {}
@@ -118,7 +119,8 @@ class Worker:
                 "build_id": app._build,
                 "worker_versioning_mode": mode,
             }
-        self.runs = Runs(self, options.get("cache", CACHED_RUN_COUNT))
+        self.finds_mistakes = client.limits.finds_mistakes or not is_deployed
+        self.runs = Runs(self, options.get("cache", CACHED_RUN_COUNT), WatchedRun if self.finds_mistakes else Run)
         self.finishes = Finishes(self.runs)
         sizes = options.get("slots", 1_000), options.get("threads")
         self.steps = Steps(self, self.runs.find_step, self.finishes.deliver, *sizes, options.get("middleware", ()))

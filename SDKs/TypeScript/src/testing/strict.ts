@@ -1,54 +1,17 @@
-// A client that skips time, and a worker that finds the mistakes which production would hide.
+// A client that skips time, and a worker that replaces steps and throws its mistakes in the test.
 
-import { createRequire, syncBuiltinESMExports } from "node:module";
+import { isDeepStrictEqual } from "node:util";
 import type { App } from "../app";
 import { Client } from "../client/client";
-import { ignore, UsageError } from "../errors";
+import { ignore } from "../errors";
 import type { Duration, ServeOptions } from "../options";
-import { isIsolated } from "../replay/isolation";
 import type { Step } from "../replay/operations";
-import type { StepBody } from "../types";
+import type { Connection, StepBody } from "../types";
 import type { AnswerOf, MethodName, RequestOf } from "../wire/channel";
 import { duration } from "../wire/durations";
 import type { Init } from "../wire/protobuf";
 import type { Settings } from "../wire/settings";
 import { Worker } from "../worker/worker";
-
-let watcherCount = 0;
-let restorers: (() => void)[] = [];
-
-function watch(owner: object, name: string, title: string, remedy: string): void {
-  const original = Reflect.get(owner, name);
-  const check = (args: unknown[]): unknown[] => {
-    // The consoles of test runners read the clock.
-    if (args.length || !isIsolated() || /console/i.test(new Error().stack ?? "")) return args;
-    throw new UsageError(`${title} would have another value in a replay: use ${remedy}, or a step`);
-  };
-  const traps: ProxyHandler<typeof Date> = {
-    apply: (target, self, args) => Reflect.apply(target, self, check(args)),
-    construct: (target, args, kind) => Reflect.construct(target, check(args), kind),
-  };
-  Reflect.set(owner, name, new Proxy(original, traps));
-  restorers.push(() => Reflect.set(owner, name, original));
-}
-
-/** Makes clocks and random numbers throw within functions. Returns what ends that. */
-export function watchGlobals(): () => void {
-  const crypto = createRequire(process.execPath)("node:crypto");
-  if (!watcherCount++) {
-    watch(Math, "random", "Math.random()", "ctx.random()");
-    watch(Date, "now", "Date.now()", "await ctx.now()");
-    watch(globalThis, "Date", "new Date()", "await ctx.now()");
-    for (const owner of [crypto, crypto.webcrypto]) watch(owner, "randomUUID", "randomUUID()", "ctx.uuid()");
-    syncBuiltinESMExports();
-  }
-  return () => {
-    if (--watcherCount) return;
-    for (const restore of restorers) restore();
-    restorers = [];
-    syncBuiltinESMExports();
-  };
-}
 
 /** The first mistake ends all waits of a test. */
 export class Mistakes {
@@ -104,6 +67,24 @@ export class StrictClient extends Client {
 
   async skip(span: Duration): Promise<void> {
     await this.mistakes.guard(this.ask("Sleep", { duration: duration(span) }, { timeout: 3_600_000, patience: 0 }));
+  }
+}
+
+/** Leads the connections that the code under test makes to the test's server. */
+export class Redirect {
+  constructor(
+    readonly client: StrictClient,
+    readonly connection: Connection,
+    private readonly takesAll: boolean,
+  ) {}
+
+  takes({ addresses }: Settings, hasAddress: boolean): boolean {
+    return (this.takesAll || !hasAddress) && !isDeepStrictEqual(addresses, this.client.settings.addresses);
+  }
+
+  /** For a client that has connected before the test began. That of another test stays. */
+  replaces(client: Client): boolean {
+    return !(client instanceof StrictClient) && this.takes(client.settings, true);
   }
 }
 

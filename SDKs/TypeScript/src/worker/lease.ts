@@ -2,7 +2,7 @@
 // answer counts.
 
 import { type Client, codeOf } from "../client/client";
-import { PAUSE_ENTRY } from "../wire/names";
+import { OWN_TIMEOUT_ENTRY, PAUSE_ENTRY } from "../wire/names";
 import type { PollActivityTaskQueueResponse } from "../wire/schema";
 
 // A node has a sixth of the lease for its answer, and at least this time.
@@ -33,6 +33,15 @@ export class Lease {
 
   toString(): string {
     return `attempt ${this.task.attempt} of ${this.task.activityId} in ${JSON.stringify(this.task.workflowExecution.workflowId)}`;
+  }
+
+  isFresh(): boolean {
+    return performance.now() - this.confirmed <= (this.milliseconds * 2) / 3;
+  }
+
+  /** Then only the body counts, and neither a wait before it nor the upload after it. */
+  hasOwnTimeout(): boolean {
+    return this.task.retryPolicy.nonRetryableErrorTypes.includes(OWN_TIMEOUT_ENTRY);
   }
 
   /** An operator's retry grants all attempts again, and their numbers continue. */

@@ -2,16 +2,18 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { codeOf } from "../client/client";
-import { UsageError } from "../errors";
+import { RetryLater, UsageError } from "../errors";
 import type { Step } from "../replay/operations";
 import { type AnswerOf, type CallOptions, PASSING_CODES } from "../wire/channel";
-import { newFailure } from "../wire/failures";
+import { duration, milliseconds } from "../wire/durations";
+import { ending, newFailure } from "../wire/failures";
 import { BATCH_COUNT_MARK, PAUSE_SOURCE } from "../wire/names";
 import type { Init } from "../wire/protobuf";
-import type { Failure, Payloads } from "../wire/schema";
+import { type Failure, type Payloads, TimeoutType } from "../wire/schema";
 import { SMALL_BYTE_COUNT_MAX } from "../wire/uplink";
 import { checkSize, sizeOf } from "../wire/values";
 import type { Lease } from "./lease";
+import type { Abortion } from "./phases";
 
 // A report is given up once its call has failed so often while heartbeats succeeded. An outage explains 2: at its start and end.
 export const REFUSAL_COUNT_MAX = 3;
@@ -23,6 +25,16 @@ const BUSY_COUNT_MAX = 30;
 // The waits before a codec is asked again. It may depend on a service for its keys.
 const CODEC_RETRY_MILLISECONDS = [100, 500, 2_500];
 export const RESEND_MILLISECONDS = 500;
+// The delay that a step names is cut to this, because it often comes from another service.
+const RETRY_DELAY_MILLISECONDS_MAX = 86_400_000;
+export const REASONS: Record<Abortion, string> = {
+  cancelled: "the step was cancelled",
+  lost: "the attempt has lost its lease",
+  silent: "the attempt has lost its lease",
+  timeout: "the attempt has timed out",
+  shutdown: "the worker has shut down",
+  late: "the worker could not begin the attempt in time",
+};
 
 /** With neither, the attempt was cancelled. */
 export interface Outcome {
@@ -44,8 +56,41 @@ export function pause(type: string, message: string): Outcome {
   return { failure: { message, source: PAUSE_SOURCE, applicationFailureInfo: { type, nonRetryable: true } } };
 }
 
-export function unstorable(error: unknown): Outcome {
+function unstorable(error: unknown): Outcome {
   return pause("UnstorableResult", `the step has acted, but its result is not stored: ${newFailure(error).message}`);
+}
+
+export function ofRefusal(error: unknown): Outcome {
+  const { message, stackTrace, applicationFailureInfo: info } = newFailure(error);
+  return { failure: { message, stackTrace, applicationFailureInfo: { type: info?.type } } };
+}
+
+export function ofAbortion(reason: Abortion, hasOwnTimeout: boolean): Outcome {
+  if (reason === "cancelled") return {};
+  if (reason !== "timeout" || !hasOwnTimeout) return { failure: ending("Aborted", REASONS[reason]) };
+  return { failure: { message: REASONS.timeout, timeoutFailureInfo: { timeoutType: TimeoutType.START_TO_CLOSE } } };
+}
+
+export function ofError({ run }: Step, error: unknown): Outcome {
+  const failure = newFailure(error, run.rules, 0, run.hasStore);
+  if (!(error instanceof RetryLater)) return { failure };
+  try {
+    const nextRetryDelay = duration(Math.min(milliseconds(error.delay), RETRY_DELAY_MILLISECONDS_MAX));
+    return { failure: { ...failure, applicationFailureInfo: { ...failure.applicationFailureInfo, nextRetryDelay } } };
+  } catch (problem) {
+    // A header that the step has misread must not fail it.
+    return { failure: { ...failure, message: `${failure.message} (the usual backoff applies: ${newFailure(problem).message})` } };
+  }
+}
+
+export function ofResult(step: Step, value: unknown): Outcome {
+  try {
+    // Nobody reads the result of a compensation.
+    const values = [step.isCompensation ? undefined : value];
+    return { result: step.run.rules.pack(values, `the result of ${step.name}`) };
+  } catch (error) {
+    return unstorable(error);
+  }
 }
 
 function shortened(failure: Init<Failure>, error: unknown): Outcome {

@@ -14,14 +14,14 @@ import { openCountOf, type Poller, Polls } from "./polls";
 const SURPLUS_MILLISECONDS_MAX = 5_000;
 
 export class Steps {
-  /** Each until its outcome is reported. */
+  /** Each until its first report is delivered. */
   readonly attempts = new Roster<Execution>();
   /** Those that send a result after their first report. They need no slot. */
   readonly late = new Set<Execution>();
   readonly polls: Polls<"PollActivityTaskQueue">[] = [];
   reservedCount = 0;
   /** Those without a slot. */
-  private readonly surplus = new Map<Execution, () => void>();
+  private readonly surplus = new Set<Execution>();
   /** Whether a lack of slots has held a poll back. */
   private isShort = false;
 
@@ -59,29 +59,31 @@ export class Steps {
     return isEager;
   }
 
-  async take(task: PollActivityTaskQueueResponse, sent: number, step?: Step): Promise<void> {
+  take(task: PollActivityTaskQueueResponse, sent: number, step?: Step): void {
     const { worker } = this;
     const lease = new Lease(worker.client, task, lengthOf(task.heartbeatTimeout) || worker.app.lease, sent);
-    const execution = new Execution(worker, lease);
+    const execution = new Execution(worker, lease, step);
     const mustWait = this.attempts.add(execution).size - this.surplus.size > this.slotCount;
+    if (mustWait) this.surplus.add(execution);
     if (worker.isStopping && worker.client.limits.pausesSteps) execution.abort("shutdown");
-    await execution.perform(step, mustWait ? new Promise((resolve) => this.surplus.set(execution, resolve)) : undefined);
-    this.attempts.delete(execution);
-    // One that was aborted while it waited has no slot to pass on.
-    if (this.surplus.size && !this.surplus.delete(execution)) this.passSlot();
-    if (this.isShort) this.poll();
+    else if (!mustWait) execution.admit();
   }
 
-  private passSlot(): void {
-    const [next] = this.surplus.keys();
-    this.surplus.get(next)?.();
-    this.surplus.delete(next);
+  forget(execution: Execution): void {
+    if (!this.attempts.delete(execution)) return void this.late.delete(execution);
+    // One that was aborted while it waited has no slot to pass on.
+    if (this.surplus.size && !this.surplus.delete(execution)) {
+      const [next] = this.surplus;
+      this.surplus.delete(next);
+      next.admit();
+    }
+    if (this.isShort) this.poll();
   }
 
   tick(now: number): void {
     for (const execution of this.attempts) execution.tick(now);
-    for (const execution of this.worker.client.limits.pausesSteps ? this.surplus.keys() : []) {
-      if (!execution.hasOwnTimeout() || now - execution.arrived > SURPLUS_MILLISECONDS_MAX) execution.abort("late");
+    for (const execution of this.worker.client.limits.pausesSteps ? this.surplus : []) {
+      if (!execution.lease.hasOwnTimeout() || now - execution.arrived > SURPLUS_MILLISECONDS_MAX) execution.abort("late");
     }
     this.poll(now);
   }
@@ -99,7 +101,8 @@ export class Steps {
   /** News is worth waiting for in an outage, too. Any other report is only while its lease lasts. */
   isDelivering(): boolean {
     if (this.unconfirmed().length) return true;
-    return [...this.attempts].some(({ hasEnded, lease }) => hasEnded && performance.now() - lease.confirmed < lease.milliseconds);
+    const now = performance.now();
+    return [...this.attempts].some((one) => one.isDelivering() && now - one.lease.confirmed < one.lease.milliseconds);
   }
 
   abandon(): void {

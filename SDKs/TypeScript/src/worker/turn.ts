@@ -199,10 +199,10 @@ export class Turn {
   }
 
   private refused(error: CallError): void {
-    if (
-      (error.code === "INVALID_ARGUMENT" && !error.message.includes("UnhandledCommand")) ||
-      error.code === "PERMISSION_DENIED"
-    ) {
+    // A server refuses the end of a run for which new events have come, and then begins with the first attempt again.
+    // Any other refusal returns in the next attempt.
+    const mayHaveRaced = this.decisions.closing && this.task.attempt <= 1;
+    if ((error.code === "INVALID_ARGUMENT" && !mayHaveRaced) || error.code === "PERMISSION_DENIED") {
       this.worker.report(this.entry.run.workflowId, error);
     }
   }

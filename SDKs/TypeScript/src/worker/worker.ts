@@ -17,7 +17,8 @@ import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { CONNECT_OPTIONS } from "../wire/settings";
 import { warnOfFirstBuild } from "./builds";
-import { ABORT_MILLISECONDS } from "./execution";
+import { watchGlobals } from "./mistakes";
+import { ABORT_MILLISECONDS } from "./phases";
 import { openCountOf, Polls } from "./polls";
 import { Runs } from "./runs";
 import { Steps } from "./steps";
@@ -62,8 +63,9 @@ export class Worker implements Host {
   private readonly polls: Polls<"PollWorkflowTaskQueue">[] = [];
   private timers: NodeJS.Timeout[] = [];
   private ticked = Infinity;
+  private unwatch = ignore;
 
-  /** A worker that is not deployed has no build, and declares no schedules. */
+  /** The worker of a test is not deployed: it has no build, and declares no schedules. */
   constructor(
     readonly app: App,
     readonly client: Client,
@@ -117,6 +119,7 @@ export class Worker implements Host {
       if (this.queues.includes(this.app.queue)) this.polls.push(new Polls(this, "PollWorkflowTaskQueue", queue, taker));
     }
     this.client.worker = this;
+    if (this.client.limits.findsMistakes || !this.isDeployed) this.unwatch = watchGlobals(this);
     this.timers = [
       setInterval(() => this.tick(), TICK_MILLISECONDS),
       setInterval(() => this.client.learnLimits(), LIMITS_MILLISECONDS),
@@ -173,6 +176,7 @@ export class Worker implements Host {
     await this.drain(timeout, () => this.steps.isDelivering());
     for (const execution of this.steps.unconfirmed()) execution.giveUp();
     this.timers.forEach(clearInterval);
+    this.unwatch();
     this.runs.releaseQuiet(Infinity);
   }
 

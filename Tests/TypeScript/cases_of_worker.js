@@ -43,7 +43,8 @@ const sagaOf = (ctx, block) => ctx.saga((own) => block(HAS_BLOCKS ? own : ctx, o
 app.function("branches", async (ctx, naming) => {
   const results = await each("abc", async (name) => {
     await ctx.step("hold", hold(name));
-    return ctx.step(naming === "named" ? `pay-${name}` : "pay", naming === "keyless" ? note(name) : pay(name));
+    const body = naming === "keyless" ? note(name) : pay(name);
+    return ctx.step(naming === "named" ? `pay-${name}` : "pay", body, { id: naming === "ids" ? name : undefined });
   });
   await ctx.receive("end");
   return results;
@@ -51,10 +52,10 @@ app.function("branches", async (ctx, naming) => {
 
 app.function("batches", async (ctx) => {
   for (const batch of ["ab", "cd"]) {
-    await each(batch, (name) => ctx.step("pay", pay(name)));
+    await each(batch, (id) => ctx.step("pay", pay(id), { id }));
     await ctx.receive("never", { timeout: 10, default: null });
   }
-  await ctx.step("pay", pay("e"));
+  await ctx.step("pay", pay("e"), { id: 17 });
 });
 
 app.function("races", async (ctx, count) => {
@@ -137,7 +138,9 @@ app.function("shapes", async (ctx) => {
   assert.deepStrictEqual(seen, ["1970-01-01T00:00:00.000Z", Uint8Array.of(255), null, undefined]);
   seen.push((await ctx.step("date", () => new Date(), { schema })).getTime(), await ctx.now(), ctx.uuid(), ctx.random());
   const errors = await each([refuse("no"), () => Promise.reject(new KeyError("shelf"))], (body) =>
-    ctx.step("fail", body, { attempts: 2, backoff: 10 }).catch((error) => [error.type, error.message, error.details]),
+    ctx
+      .step("fail", body, { attempts: 2, backoff: 10, onMaxAttempts: "fail" })
+      .catch((error) => [error.type, error.message, error.details]),
   );
   ctx.onQuery("seen", () => [inspect(seen), errors]);
   return [inspect(seen), errors];
@@ -195,12 +198,13 @@ app.function("deserts", async (ctx) => {
 
 app.function("undoes", async (ctx, kind) => {
   const saga = ctx.saga(async (ctx) => {
-    ctx.onUpdate("undo", () => ctx.undo("note", note("outside")));
+    // The context of a saga is also its function `undo`.
+    ctx.onUpdate("undo", () => ctx("note", note("outside")));
     const charges = each(
       "ab",
-      (name) => ctx.undo("pay", refund(`refund ${name}`)) ?? (kind === "unclear" || ctx.step("pay", pay(name))),
+      (name) => ctx.undo("pay", refund(`refund ${name}`)) ?? (kind === "unclear" || ctx.step("pay", pay(name), { id: name })),
     );
-    await Promise.all([charges, ctx.step("pay", pay("ship"))]);
+    await Promise.all([charges, ctx.step("pay", pay("ship"), { id: "ship" })]);
     await ctx.receive("end", { timeout: kind === "wait" ? "1h" : 10 });
     throw new KeyError("bug");
   });
@@ -255,7 +259,8 @@ const checkout = app.function("checkout", async (ctx, kind) => {
     if (kind === "forgets" || (["invalid", "holds"].includes(kind) && !OPTIONS.changed)) throw new Failed("invalid");
     if (kind === "pays for child") await ctx.child(checkout, "ships");
     if (kind === "refused late" && !OPTIONS.changed) await ctx.step("ship", refuseSecondAttempt, { backoff: 10 });
-    if (kind === "unanswered" && !OPTIONS.changed) await ctx.step("ship", () => JSON.parse("an ordinary error"), { attempts: 1 });
+    if (kind === "unanswered" && !OPTIONS.changed)
+      await ctx.step("ship", () => JSON.parse("an ordinary error"), { attempts: 1, onMaxAttempts: "fail" });
     await ctx.step("ship", (OPTIONS.changed ? note : refuse)("ship"));
   });
 });
@@ -366,9 +371,11 @@ const generated = app.function("generated", async (ctx, program) => {
   async function run(ctx, node) {
     const { kind, name, parts } = node;
     if (node.shows) ctx.setProgress({ step: name });
-    const stepOptions = node.queued ? { ...options, queue: stepQueue } : options;
-    if (node.declines) return ctx.step(name, effect(node), stepOptions).catch(declined);
-    if (kind === "step") return checked(node, ctx.step(name, effect(node), stepOptions));
+    const [title, named] = node.hasId ? ["item", { ...options, id: name }] : [name, options];
+    const stepOptions = node.queued ? { ...named, queue: stepQueue } : named;
+    if (node.declines) return ctx.step(title, effect(node), stepOptions).catch(declined);
+    if (kind === "step") return checked(node, ctx.step(title, effect(node), stepOptions));
+    if (kind === "unawaited") return void run(ctx, parts[0]);
     if (kind === "sleep") return ctx.sleep(1000 * node.seconds);
     if (kind === "signal") return ctx.receive(name);
     if (kind === "map") {
@@ -396,7 +403,7 @@ const generated = app.function("generated", async (ctx, program) => {
       return run(ctx, { kind: "step", name: `${name}:${winner}` });
     }
     if (kind === "saga") {
-      const saga = sagaOf(ctx, (ctx, undo) => undo(name, effect(node), options) ?? run(ctx, parts[0]));
+      const saga = sagaOf(ctx, (ctx, undo) => undo(title, effect(node), named) ?? run(ctx, parts[0]));
       return saga.catch((error) => (error instanceof Failed ? "compensated" : Promise.reject(error)));
     }
     const results = [];

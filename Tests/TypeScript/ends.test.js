@@ -88,11 +88,16 @@ test("a saga that is left over finishes its steps, or compensates at its first w
     ),
     "first > a > undo a > Completed",
   );
+  const late = async (ctx) => {
+    for (let count = 0; count < 10; count++) await null;
+    await ctx.saga((ctx) => ctx.undo("a", undo) ?? ctx.receive("never"));
+  };
+  equal(await play((ctx) => void late(ctx), "undo a"), "undo a > Completed");
 });
 
-test("a failure waits for no step, and a cancellation ends the wait of a return", async () => {
+test("a failure waits for no step, and a cancellation reaches a return that still waits", async () => {
   equal(await play((ctx) => work(ctx, "a") && Promise.reject(new Failed())), "Failed");
-  equal(await play((ctx) => void work(ctx, "a"), "cancel"), "a > Completed");
+  equal(await play((ctx) => void work(ctx, "a"), "cancel"), "a > Canceled");
 });
 
 test("continue-as-new stalls within a saga, and works after it", async () => {

@@ -48,7 +48,7 @@ app.function("mixed", (ctx) =>
     await ctx.step("reserve", (attempt) => act(attempt, "reserve"));
     await ctx.saga((ctx) => bound(ctx, "charge", act, { attempts: 1 }));
     await bound(ctx, "hold");
-    await ctx.race([bound(ctx, "unsent"), async () => {}]);
+    await ctx.race([bound(ctx, "unsent"), async (_ctx) => {}]);
     await bound(ctx, "declined");
   }),
 );

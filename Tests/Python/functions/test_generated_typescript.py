@@ -28,7 +28,7 @@ def test_sagas_and_races_give_one_ledger_through_any_limiter_or_stall(tmp_path):
 
 
 def test_no_step_vanishes_shares_its_key_or_loses_its_compensation(tmp_path):
-    report = json.loads(output(tmp_path, *node_command(), FOLDER / "ends.js", json.dumps({"first": 0, "count": 100 * SCALE})))
+    report = json.loads(output(tmp_path, *node_command(), FOLDER / "generated_ends.js", json.dumps({"first": 0, "count": 100 * SCALE})))
     print(report)
     assert report.pop("faults") == [] and all(report.values())
 

@@ -272,9 +272,11 @@ class RunContext implements Context {
   }
 
   saga<T>(block: (ctx: Context & Undo) => Promise<T>): Promise<T> {
-    checkTakesContext(this.#run, block, "ctx.saga(async (ctx) => …)");
-    if (this.#run.hasTimeout && this.#run.rules.hasSafeEnds) this.#run.require("compensatesTimeouts", TIMEOUT_REMEDY);
-    const saga = new Saga(this.#run, this.#run.scope());
+    const run = this.#run;
+    checkTakesContext(run, block, "ctx.saga(async (ctx) => …)");
+    if (run.rules.hasSafeEnds && run.hasTimeout) run.require("compensatesTimeouts", TIMEOUT_REMEDY);
+    if (run.rules.hasSafeEnds && run.outcome) run.abandonSagas();
+    const saga = new Saga(run, run.scope());
     return saga.guard((undo) => block(callable(this.#contextOf(saga), undo)));
   }
 

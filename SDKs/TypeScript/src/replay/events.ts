@@ -126,12 +126,7 @@ const HANDLERS: Handlers = {
     run.signals.add(event.signalName, id, event.input.payloads[0]);
     run.wake();
   },
-  workflowExecutionCancelRequested(run) {
-    if (run.isCancelRequested) return;
-    run.isCancelRequested = true;
-    run.cancelAll([...run.open.values()].filter((operation) => !operation.scope?.isShielded));
-    run.wake();
-  },
+  workflowExecutionCancelRequested: (run) => run.cancel(),
 
   activityTaskScheduled(run, event, id) {
     const step = match(run, event.activityId, id, recordedId(event.input));

@@ -43,10 +43,8 @@ export class Run extends RunState {
   holder?: Holder;
   /** The objects whose keys it or a waiting ancestor holds. */
   heldKeys?: string[];
-  /** The ids of its calls of objects, and whether each is that of a compensation. */
-  callIds?: Map<string, boolean>;
-  /** By chosen id, the digest of the first call. */
-  callDigests?: Map<string, string>;
+  /** By their ids, its calls of objects: whether each is a compensation, and the digest of its first request. */
+  calls?: Map<string, { isUndo: boolean; digest?: string }>;
   hasTimeout = false;
   private stateMarker?: Init<api.Command>;
   private maps?: MapState;
@@ -111,8 +109,20 @@ export class Run extends RunState {
   private finish(outcome: NonNullable<Run["outcome"]>): void {
     if (!this.isActive) this.disturb(new UsageError(IO_REMEDY, { cause: "error" in outcome ? outcome.error : undefined }));
     this.outcome ??= outcome;
-    if (!this.sagas.size && !this.updates && !this.awaitsWork()) return;
-    // A branch that the function leaves behind within a saga compensates before the run ends.
+    if (this.sagas.size || this.updates) this.abandonSagas();
+  }
+
+  /** A return that still waits for its work is cancelled, as if the function had awaited that. */
+  cancel(): void {
+    if (this.isCancelRequested) return;
+    this.isCancelRequested = true;
+    if (this.awaitsWork()) this.outcome = { error: new Cancelled() };
+    this.cancelAll([...this.open.values()].filter((operation) => !operation.scope?.isShielded));
+    this.wake();
+  }
+
+  /** A branch that the function leaves behind within a saga compensates before the run ends. */
+  abandonSagas(): void {
     this.until(() => !this.isWindingUp()).then(() => {
       for (const abandon of this.sagas.values()) abandon();
     });

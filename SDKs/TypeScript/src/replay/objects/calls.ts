@@ -58,14 +58,16 @@ export class PlannedCall {
   }
 
   /** An id acts once, so a compensation with the id of a call would only get that call's outcome. */
-  private claim({ workflowId = "" }: { workflowId?: string }): void {
+  private claim({ workflowId = "" }: { workflowId?: string }): { digest?: string } {
     const [run, isUndo] = [this.run, this.purpose === "undo"];
-    run.callIds ??= new Map();
-    if (run.callIds.get(workflowId) === !isUndo)
+    run.calls ??= new Map();
+    const first = run.calls.get(workflowId) ?? { isUndo };
+    if (first.isUndo !== isUndo)
       run.refuse(
         `a call and a compensation share the id '${workflowId}', which acts once: give ctx.undoCall its own id, or none`,
       );
-    run.callIds.set(workflowId, isUndo);
+    run.calls.set(workflowId, first);
+    return first;
   }
 
   /** The run after a reset derives the same ids, and so joins its calls. */
@@ -98,11 +100,9 @@ export class PlannedCall {
     }
     if (!fn.chosen.id || !run.rules.comparesCalls) return undefined;
     // The server cannot compare what a codec has encoded.
-    const { workflowId = "" } = fn.callFields(fn.chosen.id, this.input);
-    run.callDigests ??= new Map();
-    if (!run.callDigests.has(workflowId)) run.callDigests.set(workflowId, this.digest);
-    if (run.callDigests.get(workflowId) === this.digest) return undefined;
-    return ending("NotStarted", `the run has already made the call '${workflowId}': ${CALL_REMEDY}`);
+    const first = this.claim(fn.callFields(fn.chosen.id, this.input));
+    first.digest ??= this.digest;
+    return first.digest === this.digest ? undefined : ending("NotStarted", `'${fn.chosen.id}' is in use: ${CALL_REMEDY}`);
   }
 
   begin(): Call {

@@ -90,9 +90,9 @@ test("a saga that is left over finishes its steps, or compensates at its first w
   );
   const late = async (ctx) => {
     for (let count = 0; count < 10; count++) await null;
-    await ctx.saga((ctx) => ctx.undo("a", undo) ?? ctx.receive("never"));
+    await ctx.saga((ctx) => ctx.undo("release", undo) ?? ctx.receive("never"));
   };
-  equal(await play((ctx) => void late(ctx), "undo a"), "undo a > Completed");
+  equal(await play((ctx) => void late(ctx), "release"), "release > Completed");
 });
 
 test("a failure waits for no step, and a cancellation reaches a return that still waits", async () => {

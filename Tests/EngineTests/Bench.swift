@@ -101,7 +101,7 @@ final class Bench {
         }
         let start = ExecutionCommand.StartWorkflowTask(
             run: run.id.index, scheduledEventID: task.scheduledEventID, attempt: task.attempt, identity: "worker",
-            requestID: "poll", isFromStickyQueue: sticky)
+            requestID: "poll", isFromStickyQueue: sticky, sdkFormat: run.sdk.format)
         guard case .task(let token) = apply(.startWorkflowTask(start)) else {
             XCTFail("the workflow task is not handed out", line: line)
             return TaskToken()

@@ -63,7 +63,8 @@ final class Script {
             return ["at entry \(index)"]
         case "answer":
             let isOut = try state(subject).workflowTask?.startedIndex ?? 0 > 0
-            if !isOut { _ = try apply("start_workflow_task", [terms[0]], isQuiet: true) }
+            let format = try Term.list("sdk_format=\(try state(subject).sdkFormat)")
+            if !isOut { _ = try apply("start_workflow_task", [terms[0]] + format, isQuiet: true) }
             return try apply("complete_workflow_task", terms)
         case "there":
             if source == nil {

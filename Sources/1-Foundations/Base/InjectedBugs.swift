@@ -226,6 +226,14 @@
         case sharesKeys
         /// A reset may go back to before a call of a saga.
         case dropsSagaCalls
+        /// The timeout of a function's run ends it at once.
+        case endsAtTimeouts
+        /// A blocked function's run ends at its cancellation, although it has begun a step.
+        case endsBegunRuns
+        /// A function's run takes signals whatever the size of its history.
+        case overfillsHistories
+        /// Only the calls of objects obey the header that delays a child.
+        case ignoresDelaysOfChildren
 
         // The archive.
 

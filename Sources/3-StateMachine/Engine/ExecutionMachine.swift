@@ -128,6 +128,7 @@ public final class ExecutionMachine {
         let result = try body(run, &change)
         if rules.numbersChanges { run.state.transitionCount += 1 }
         if run.isRunning { run.endIfTooLong(&change) }
+        if run.isRunning { run.ending.endIfBlocked(&change) }
         return result
     }
 

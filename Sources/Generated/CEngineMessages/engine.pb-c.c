@@ -4459,6 +4459,51 @@ void   raftoral__engine__execution_state__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__execution_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__run_timeout__init
+                     (Raftoral__Engine__RunTimeout         *message)
+{
+  static const Raftoral__Engine__RunTimeout init_value = RAFTORAL__ENGINE__RUN_TIMEOUT__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__run_timeout__get_packed_size
+                     (const Raftoral__Engine__RunTimeout *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__run_timeout__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__run_timeout__pack
+                     (const Raftoral__Engine__RunTimeout *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__run_timeout__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__run_timeout__pack_to_buffer
+                     (const Raftoral__Engine__RunTimeout *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__run_timeout__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__RunTimeout *
+       raftoral__engine__run_timeout__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__RunTimeout *)
+     protobuf_c_message_unpack (&raftoral__engine__run_timeout__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__run_timeout__free_unpacked
+                     (Raftoral__Engine__RunTimeout *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__run_timeout__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__trouble__init
                      (Raftoral__Engine__Trouble         *message)
 {
@@ -15696,7 +15741,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[84] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[87] =
 {
   {
     "run_id",
@@ -16706,6 +16751,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "passed_timeout",
+    720,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, passed_timeout),
+    &raftoral__engine__run_timeout__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_only_waited",
+    721,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, has_only_waited),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_taken_by_sdk",
+    722,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, is_taken_by_sdk),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -16740,10 +16821,12 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   31,   /* field[31] = function */
   62,   /* field[62] = group_id */
   57,   /* field[57] = has_corrected_chain */
+  85,   /* field[85] = has_only_waited */
   30,   /* field[30] = history_byte_count */
   68,   /* field[68] = holds_repaired_activities */
   33,   /* field[33] = inherited_signal_count */
   75,   /* field[75] = is_cancelled_after_end */
+  86,   /* field[86] = is_taken_by_sdk */
   25,   /* field[25] = last_completion_result */
   70,   /* field[70] = late_operations */
   48,   /* field[48] = lent_index */
@@ -16762,6 +16845,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   36,   /* field[36] = outbox_milliseconds */
   37,   /* field[37] = outbox_wait_milliseconds */
   20,   /* field[20] = parent */
+  84,   /* field[84] = passed_timeout */
   55,   /* field[55] = pauses */
   6,   /* field[6] = previous_started_event_id */
   35,   /* field[35] = queried_index */
@@ -16793,7 +16877,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   79,   /* field[79] = wait_marker_event_id */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[22 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[23 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -16817,7 +16901,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 580, 80 },
   { 600, 81 },
   { 610, 83 },
-  { 0, 84 }
+  { 720, 84 },
+  { 0, 87 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -16827,11 +16912,75 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  84,
+  87,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  22,  raftoral__engine__execution_state__number_ranges,
+  23,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__run_timeout__field_descriptors[3] =
+{
+  {
+    "milliseconds",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RunTimeout, milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_cause",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RunTimeout, is_cause),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_overdue",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RunTimeout, is_overdue),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__run_timeout__field_indices_by_name[] = {
+  1,   /* field[1] = is_cause */
+  2,   /* field[2] = is_overdue */
+  0,   /* field[0] = milliseconds */
+};
+static const ProtobufCIntRange raftoral__engine__run_timeout__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__run_timeout__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.RunTimeout",
+  "RunTimeout",
+  "Raftoral__Engine__RunTimeout",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__RunTimeout),
+  3,
+  raftoral__engine__run_timeout__field_descriptors,
+  raftoral__engine__run_timeout__field_indices_by_name,
+  1,  raftoral__engine__run_timeout__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__run_timeout__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__trouble__field_descriptors[9] =

@@ -9474,7 +9474,7 @@ const ProtobufCMessageDescriptor raftoral__decide_lost_attempt_response__descrip
   (ProtobufCMessageInit) raftoral__decide_lost_attempt_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[36] =
+static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[38] =
 {
   { "WAIT_REASON_UNSPECIFIED", "RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_NO_WORKER", "RAFTORAL__WAIT_REASON__WAIT_REASON_NO_WORKER", 1 },
@@ -9512,11 +9512,13 @@ static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[36]
   { "WAIT_REASON_STEP_OVERDUE", "RAFTORAL__WAIT_REASON__WAIT_REASON_STEP_OVERDUE", 502 },
   { "WAIT_REASON_KEY", "RAFTORAL__WAIT_REASON__WAIT_REASON_KEY", 600 },
   { "WAIT_REASON_KEY_BLOCKED", "RAFTORAL__WAIT_REASON__WAIT_REASON_KEY_BLOCKED", 601 },
+  { "WAIT_REASON_TIMED_OUT", "RAFTORAL__WAIT_REASON__WAIT_REASON_TIMED_OUT", 700 },
+  { "WAIT_REASON_HISTORY_FULL", "RAFTORAL__WAIT_REASON__WAIT_REASON_HISTORY_FULL", 701 },
 };
 static const ProtobufCIntRange raftoral__wait_reason__value_ranges[] = {
-{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{160, 27},{170, 29},{500, 31},{600, 34},{0, 36}
+{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{160, 27},{170, 29},{500, 31},{600, 34},{700, 36},{0, 38}
 };
-static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[36] =
+static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[38] =
 {
   { "WAIT_REASON_ACTIVITY", 8 },
   { "WAIT_REASON_ACTIVITY_FAILS", 3 },
@@ -9527,6 +9529,7 @@ static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[
   { "WAIT_REASON_DEADLOCK", 22 },
   { "WAIT_REASON_DELAYED_START", 12 },
   { "WAIT_REASON_HELD", 27 },
+  { "WAIT_REASON_HISTORY_FULL", 37 },
   { "WAIT_REASON_IMPORT", 28 },
   { "WAIT_REASON_KEY", 34 },
   { "WAIT_REASON_KEY_BLOCKED", 35 },
@@ -9549,6 +9552,7 @@ static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[
   { "WAIT_REASON_STEP_OVERDUE", 33 },
   { "WAIT_REASON_STEP_PAUSED", 31 },
   { "WAIT_REASON_TERMINATED", 25 },
+  { "WAIT_REASON_TIMED_OUT", 36 },
   { "WAIT_REASON_TIMER", 11 },
   { "WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_WORKFLOW_PAUSED", 18 },
@@ -9562,11 +9566,11 @@ const ProtobufCEnumDescriptor raftoral__wait_reason__descriptor =
   "WaitReason",
   "Raftoral__WaitReason",
   "raftoral",
-  36,
+  38,
   raftoral__wait_reason__enum_values_by_number,
-  36,
+  38,
   raftoral__wait_reason__enum_values_by_name,
-  9,
+  10,
   raftoral__wait_reason__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };

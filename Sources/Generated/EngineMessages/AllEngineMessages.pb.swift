@@ -95,6 +95,7 @@ package enum AllEngineMessages {
         Presence.self,
         HistoryPosition.self,
         ExecutionState.self,
+        RunTimeout.self,
         Trouble.self,
         WorkflowPause.self,
         AttachedRequest.self,

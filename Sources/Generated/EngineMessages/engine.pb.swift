@@ -5444,6 +5444,12 @@ public struct ExecutionState: ComparedByEncoding {
     public var objectCall: Optional<ObjectCall>
     /// Likewise.
     public var madeCalls: Optional<MadeCalls>
+    /// From protocol level 11 on, as are the next two fields. None: it has not passed.
+    public var passedTimeout: Optional<RunTimeout>
+    /// The run has begun afresh, and has asked for no step, child or message.
+    public var hasOnlyWaited: Bool
+    /// A worker of our SDKs has had its first task, which has not completed yet.
+    public var isTakenBySdk: Bool
     /// The last completions from other groups that its chain has taken.
     public var takenDeliveries: [Int64]
     public var standalone: Optional<Standalone>
@@ -5469,7 +5475,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], sdkFormat: UInt32 = 0, waitMarkerEventID: Int64 = 0, decidedStep: DecidedStep? = nil, objectCall: ObjectCall? = nil, madeCalls: MadeCalls? = nil, takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], sdkFormat: UInt32 = 0, waitMarkerEventID: Int64 = 0, decidedStep: DecidedStep? = nil, objectCall: ObjectCall? = nil, madeCalls: MadeCalls? = nil, passedTimeout: RunTimeout? = nil, hasOnlyWaited: Bool = false, isTakenBySdk: Bool = false, takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -5540,6 +5546,9 @@ public struct ExecutionState: ComparedByEncoding {
         self.decidedStep = decidedStep
         self.objectCall = objectCall
         self.madeCalls = madeCalls
+        self.passedTimeout = passedTimeout
+        self.hasOnlyWaited = hasOnlyWaited
+        self.isTakenBySdk = isTakenBySdk
         self.takenDeliveries = takenDeliveries
         self.standalone = standalone
         self.failedActivities = failedActivities
@@ -5660,6 +5669,9 @@ extension ExecutionState: ProtobufMessage {
             decidedStep: try FieldReader.message(raw.pointee.decided_step),
             objectCall: try FieldReader.message(raw.pointee.object_call),
             madeCalls: try FieldReader.message(raw.pointee.made_calls),
+            passedTimeout: try FieldReader.message(raw.pointee.passed_timeout),
+            hasOnlyWaited: raw.pointee.has_only_waited != 0,
+            isTakenBySdk: raw.pointee.is_taken_by_sdk != 0,
             takenDeliveries: FieldReader.numbers(raw.pointee.n_taken_deliveries, raw.pointee.taken_deliveries),
             standalone: try Standalone.load(raw),
             failedActivities: try FieldReader.list(raw.pointee.n_failed_activities, raw.pointee.failed_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.failed_activities") },
@@ -5676,6 +5688,9 @@ extension ExecutionState: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isTakenBySdk { writer.varint(722, self.isTakenBySdk ? 1 : 0) }
+        if self.hasOnlyWaited { writer.varint(721, self.hasOnlyWaited ? 1 : 0) }
+        if let value = self.passedTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(720, since: mark) } }
         if let value = self.madeCalls { do { let mark = writer.count; value.write(to: &writer); writer.header(610, since: mark) } }
         switch self.standalone {
         case .object(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(601, since: mark) }
@@ -5807,7 +5822,51 @@ extension ExecutionState.Standalone {
     }
 }
 
-/// Why the code of a run fails: its workflow task, or a step of its function. It only explains, and decides nothing.
+/// The timeout of a function's run has passed, and the run may still compensate.
+public struct RunTimeout: ComparedByEncoding {
+    /// When it was noticed.
+    public var milliseconds: Int64
+    /// Nobody else has asked to cancel the run, so it ends as timed out.
+    public var isCause: Bool
+    /// The run has had its time to end, and counts as stuck.
+    public var isOverdue: Bool
+
+    public init(milliseconds: Int64 = 0, isCause: Bool = false, isOverdue: Bool = false) {
+        self.milliseconds = milliseconds
+        self.isCause = isCause
+        self.isOverdue = isOverdue
+    }
+}
+
+extension RunTimeout: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__RunTimeout
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__run_timeout__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.RunTimeout" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__run_timeout__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            milliseconds: raw.pointee.milliseconds,
+            isCause: raw.pointee.is_cause != 0,
+            isOverdue: raw.pointee.is_overdue != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.isOverdue { writer.varint(3, self.isOverdue ? 1 : 0) }
+        if self.isCause { writer.varint(2, self.isCause ? 1 : 0) }
+        if self.milliseconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.milliseconds)) }
+    }
+}
+
+/// Why the code of a run fails: its workflow task, or a step of its function. It explains, and tells that a cancellation is blocked.
 public struct Trouble: ComparedByEncoding {
     @usableFromInline final class Fields: @unchecked Sendable {
         @usableFromInline var count: Int32

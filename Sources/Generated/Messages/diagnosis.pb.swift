@@ -37,6 +37,10 @@ public enum WaitReason: ProtobufEnum {
     case stepInDoubt
     /// The body of a step with a compensation runs on beyond its timeout.
     case stepOverdue
+    /// Its timeout has cancelled a function's run, which does not end.
+    case timedOut
+    /// A function's run waits for a higher limit of its history.
+    case historyFull
     /// Only of problems.
     /// an import that is unfinished.
     case `import`
@@ -115,6 +119,8 @@ public enum WaitReason: ProtobufEnum {
         case 502: self = .stepOverdue
         case 600: self = .key
         case 601: self = .keyBlocked
+        case 700: self = .timedOut
+        case 701: self = .historyFull
         default: self = .unrecognized(rawValue)
         }
     }
@@ -157,6 +163,8 @@ public enum WaitReason: ProtobufEnum {
         case .stepOverdue: 502
         case .key: 600
         case .keyBlocked: 601
+        case .timedOut: 700
+        case .historyFull: 701
         case .unrecognized(let number): number
         }
     }

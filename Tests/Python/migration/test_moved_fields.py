@@ -15,14 +15,16 @@ FATES = {
             timers buffered_events cancel_requested first_task_milliseconds expires_milliseconds first_run_id chain_expires_milliseconds
             attempt parent root children outbox updates last_completion_result execution_milliseconds event_count history_byte_count
             attached_requests abandoned_activities reset_points reset_run_id has_corrected_chain external_payload_count
-            external_payload_byte_count versioning pauses sdk_format wait_marker_event_id transition_count build_place""",
+            external_payload_byte_count versioning pauses sdk_format wait_marker_event_id transition_count build_place
+            passed_timeout has_only_waited""",
         EXPORTED: """signal_request_ids signal_milliseconds inherited_signal_count earlier_updates reset_request_id origins dismissal
             is_cancelled_after_end holds_repaired_activities awaits_family_milliseconds failed_activities_event_id object_call made_calls
             object""",
         LOCAL: """closed_index sticky reset_run queried_index namespace group_id deleted limits slot lent_index borrowed_index
             lingering_attempts transfer taken_deliveries""",
         REFUSED: "function swift_pauses open_swift_steps operations callbacks remote_outbox turns activity operation",
-        "a backoff or a diagnosis begins anew": "next_attempt spoilt_task_count outbox_milliseconds outbox_wait_milliseconds trouble",
+        "a backoff or a diagnosis begins anew": """next_attempt spoilt_task_count outbox_milliseconds outbox_wait_milliseconds trouble
+            is_taken_by_sdk""",
         "the retry is refused, because its token or its pause is over": "decided_step answer_fingerprints",
         "a repair needs consent without it": "failed_activities late_operations",
     },

@@ -94,7 +94,8 @@ package struct ActivityPart: RunPart {
 
     /// No activity has longer timeouts, so it fails in time for its workflow to react. 0: there is no bound.
     func timeoutMax(_ rules: Rules) -> Int64 {
-        shorter(
+        if run.ending.outlastsTimeout(rules) { return 0 }
+        return shorter(
             run.state.request.workflowRunTimeout.milliseconds,
             rules.boundsActivitiesByChain ? run.state.request.workflowExecutionTimeout.milliseconds : 0)
     }

@@ -8,18 +8,24 @@ import RaftoralTemporalMessages
 extension ActivityPart {
     /// By a failure with this source, a worker asks for such a pause.
     private static let pausingSource = SDKName.pauseSource
-    /// The part of its history's size beyond which a result pauses its step, because the limit would terminate the run.
+    /// The part of its history's size beyond which a result pauses its step, so that the run can still end.
     private static let resultsPercentMax: Int64 = 98
 
     /// Returns nil if the report is an ordinary one.
     func failureThatPauses(_ end: ExecutionCommand.EndActivity, at index: Int, _ rules: Rules) -> Temporal.Failure? {
         guard rules.pausesSteps, run.kind == .workflow else { return nil }
         if end.outcome == .completed {
-            guard run.sdk.format > 0, let excess = excess(ofResult: end.content.count), self[index].isStarted,
-                run.sdk.isStep(self[index].scheduledEventID)
+            let byteCount = end.content.count
+            guard run.sdk.format > 0, let excess = excess(ofResult: byteCount), self[index].isStarted else {
+                return nil
+            }
+            let stalls = run.room.stalls(rules)
+            if stalls, byteCount <= HistoryRoom.smallResultByteCountMax { return nil }
+            // The other activities of a function fail for the size of a result, but must not overrun its history either.
+            guard run.sdk.isStep(self[index].scheduledEventID) || stalls && byteCount <= run.limits.payloadByteCount
             else { return nil }
             return Temporal.Failure(
-                message: "the result has \(end.content.count) bytes, \(excess)",
+                message: "the result has \(byteCount) bytes, \(excess)",
                 failureInfo: .applicationFailureInfo(.init(type: StepPause.unstorableType, nonRetryable: true)))
         }
         guard end.outcome == .failed, end.content.count <= run.limits.payloadByteCount,

@@ -9,6 +9,16 @@ package enum RunLimit: String, CaseIterable, Sendable {
     /// The part of a limit of its history, signals or updates from which a run is reported as near that limit.
     package static let nearPercentMin = 80
 
+    /// The flag of `raftoral namespace update` that raises it.
+    package var flag: String {
+        switch self {
+        case .events, .checkpoints: "--max-history-events"
+        case .bytes: "--max-history-bytes"
+        case .signals: "--max-signals"
+        case .updates: "--max-updates"
+        }
+    }
+
     package static func isNear(_ count: Int, _ limit: Int) -> Bool { count * 100 / nearPercentMin >= limit }
 }
 

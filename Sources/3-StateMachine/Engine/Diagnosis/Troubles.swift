@@ -16,6 +16,12 @@ package struct TroublePart: RunPart {
         run.state.trouble.flatMap { $0.causeName == Wait.nonDeterminism ? $0.message : nil }
     }
 
+    /// A function's worker reports its first failure, and lets the next attempts time out. A single timeout may be a lost worker.
+    var keepsCancellationOut: Bool {
+        run.state.isCancelRequested && run.sdk.isOfFunction
+            && run.state.trouble.map { !$0.isTimeout || $0.persists } == true
+    }
+
     func clear() { run.state.trouble = nil }
     func didClose(_: borrowing Change) { clear() }
 
@@ -65,7 +71,7 @@ package struct TroublePart: RunPart {
         guard
             let trouble = run.state.trouble
                 ?? (run.workflowTask.isFailing ? Trouble(count: run.workflowTask.nextAttempt - 1) : nil),
-            trouble.persists || run.isSwiftWorkflow
+            trouble.persists || run.isSwiftWorkflow || keepsCancellationOut
         else { return nil }
         if !trouble.step.isEmpty {
             // A job finds paused steps by the reason of their run.

@@ -14,12 +14,14 @@ package struct Wait: Sendable {
         case otherShard = 400, lost
         case stepPaused = 500, stepInDoubt, stepOverdue
         case key = 600
+        case timedOut = 700, historyFull
 
         /// Whether runs that wait for this are stuck, or become so with time.
         package var mayBeStuck: Bool {
             rawValue <= Self.activityFails.rawValue || self == .queuedOperation || self == .operationFails
                 || self == .messageLimit || self == .held || self == .otherShard || self == .lost
                 || self == .stepPaused || self == .stepInDoubt || self == .stepOverdue || self == .key
+                || self == .timedOut || self == .historyFull
         }
 
         /// Whether a worker may be busy with an attempt of such a run.
@@ -40,6 +42,9 @@ package struct Wait: Sendable {
     package static let result = "result"
     package static let parent = "parent"
     package static let message = "message"
+    package static let pause = "pause"
+    package static let step = "step"
+    package static let child = "child"
 
     // Runs with the same values of these, and of the same type, are counted together.
     package var kind: Kind
@@ -88,7 +93,10 @@ extension Execution {
     /// Returns nil for an ended run. What keeps the run from advancing comes before what it waits for as planned.
     /// - Parameter awaitedMessage: the signal or update that a function waits for, which only its history has.
     package func wait(awaitedMessage: String?) -> Wait? {
-        guard isRunning else { return nil }
+        isRunning ? ending.adjusted(plainWait(awaitedMessage: awaitedMessage)) : nil
+    }
+
+    private func plainWait(awaitedMessage: String?) -> Wait {
         let queue = state.request.taskQueue.name
         if let held = hold.current {
             return Wait(
@@ -99,7 +107,9 @@ extension Execution {
             return Wait(
                 kind: .workflowPaused, queue: queue, sinceMilliseconds: pause.milliseconds, message: pause.reason)
         }
-        if let wait = activities.waitForLostResult ?? sdk.wait(in: queue) ?? trouble.wait(in: queue) { return wait }
+        if let wait = activities.waitForLostResult ?? sdk.wait(in: queue) { return wait }
+        if let wait = room.wait(in: queue, awaitsMessage: false), pausedSteps.isEmpty { return wait }
+        if let wait = trouble.wait(in: queue) { return wait }
         if let wait = state.parent?.waitOfForgottenChild(in: queue), pausedSteps.isEmpty { return wait }
         if waitsForLimit, let wanted = slot.own {
             return Wait(
@@ -145,7 +155,8 @@ extension Execution {
             return Wait(kind: .child, queue: queue, name: child.execution.workflowID)
         }
         if let timer { return Wait(kind: .timer, queue: queue, untilMilliseconds: timer.fireMilliseconds) }
-        return Wait(kind: isSwiftWorkflow ? .workflowTask : .signal, queue: queue)
+        return room.wait(in: queue, awaitsMessage: true)
+            ?? Wait(kind: isSwiftWorkflow ? .workflowTask : .signal, queue: queue)
     }
 
     /// Pinned runs wait for other workers than the rest of their queue.

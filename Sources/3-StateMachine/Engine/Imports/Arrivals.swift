@@ -97,6 +97,7 @@ private struct ArrivingRun {
         state.namespace = engine.scope.number
         if !change.rules.pausesSteps { state.makeOrdinaryPauses() }
         if !change.rules.knowsSDKFormats { state.forgetSDKFormat() }
+        if !change.rules.endsBlockedRuns { state.forgetEnd() }
         state.limitsBox = engine.scope.runLimits.map { .limits($0) }
         if isRunning {
             state.joinLine(ifDueAt: change.now)

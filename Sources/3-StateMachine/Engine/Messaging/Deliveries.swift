@@ -64,6 +64,9 @@ package struct Deliveries {
 
     private func mustWait(_ message: OutgoingMessage, of sender: Execution, at now: Int64) -> Bool {
         if case .startChild(let child) = message.content { return mustWait(child) }
+        if case .childEnd(let end) = message.content {
+            return engine.lookUp(.index(end.run))?.room.delays(end, engine.rules) == true
+        }
         guard case .signal(let signal) = message.content else { return false }
         return mustWait(signal, of: sender.asSender(of: message), sender.reset.awaitedFamily, at: now)
     }
@@ -72,7 +75,7 @@ package struct Deliveries {
         engine.scope.awaitsLimits || engine.objects.delays(child) || engine.availability.lacksKey(for: child)
     }
 
-    /// A signal waits for the end of a protected task, and for the rest of the repair that has reset its sender.
+    /// A signal waits for the end of a protected task, for room in a full history, and for the rest of the repair that has reset its sender.
     func mustWait(
         _ signal: Temporal.SignalExternalWorkflowExecutionCommandAttributes, of sender: ParentExecution,
         _ family: AwaitedFamily?, at now: Int64
@@ -80,7 +83,8 @@ package struct Deliveries {
         guard let receiver = receiver(signal.execution, childOnly: signal.childWorkflowOnly, of: sender) else {
             return false
         }
-        return receiver.workflowTask.isProtected || family?.awaits(receiver, at: now) == true
+        return receiver.workflowTask.isProtected || receiver.room.isFull(engine.rules)
+            || family?.awaits(receiver, at: now) == true
     }
 
     /// Below level 7: the workflow id of a child that waits until an entry says which run the id had last.
@@ -147,9 +151,11 @@ package struct Deliveries {
         var request = child.request
         request.requestID = "\(parent.execution.runID)/\(parent.initiatedEventID)"
         request.userMetadata = message.userMetadata
-        if engine.objects.isCall(request) {
+        let isCall = engine.objects.isCall(request)
+        if isCall || engine.rules.delaysChildren && !change.injectedBugs.contains(.ignoresDelaysOfChildren) {
             guard request.takeDelayFromHeader() else { return MessageAnswer(outcome: .refused) }
-        } else if request.priority.isEmpty || engine.rules.obeysAllFields {
+        }
+        if !isCall, request.priority.isEmpty || engine.rules.obeysAllFields {
             request.priority = Temporal.Priority.merge(request.priority, into: parentPriority)
         }
         let start = ExecutionCommand.Start(

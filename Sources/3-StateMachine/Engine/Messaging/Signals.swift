@@ -55,7 +55,11 @@ package struct SignalPart: RunPart {
             throw .invalid("the workflow's history has \(run.history.byteCount) bytes, and no space for the signal")
         }
         let isBatch = change.rules.hasStreams && request.signalName == StreamBatch.name
-        if isBatch { try StreamBatch.requireRoom(for: request.input, in: run) }
+        if isBatch {
+            try StreamBatch.requireRoom(for: request.input, in: run)
+        } else {
+            try run.room.require(for: "signal", byteCount: request.input.count + request.header.count, change)
+        }
         if isRemembered { remember(request.requestID, change) }
         run.record(
             .workflowExecutionSignaledEventAttributes(request.attributes), links: request.links, needsWorker: !isBatch,

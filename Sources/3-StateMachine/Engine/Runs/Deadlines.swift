@@ -7,8 +7,12 @@ extension Execution {
         return next == .max ? nil : next
     }
 
+    private var expiry: Int64 {
+        state.expiresMilliseconds > 0 && !ending.hasTimedOut ? state.expiresMilliseconds : .max
+    }
+
     private var nextDeadline: Int64 {
-        var next = state.expiresMilliseconds > 0 ? state.expiresMilliseconds : .max
+        var next = expiry
         if state.firstTaskMilliseconds > 0, workflowTask.phase == .idle, !waitsForLimit, !isPaused, !awaitsParent,
             !call.waitsForKey
         {
@@ -21,7 +25,10 @@ extension Execution {
     func advance(_ change: inout Change) {
         visitParts(Parts.AdvanceBackground(), &change)
         while isRunning, case let due = nextDeadline, due < .max, due <= change.now {
-            guard state.expiresMilliseconds != due else { return chain.timeOut(&change) }
+            guard expiry != due else {
+                ending.timeOut(&change)
+                continue
+            }
             let advance = Parts.Advance(due: due)
             visitParts(advance, &change)
             // A deadline that no part has is the end of the start delay.

@@ -212,27 +212,33 @@ public final class Execution {
 
     // MARK: - The end
 
-    /// A second request changes nothing.
+    /// The run waits for a limit or a key before its first task.
+    var waitsToBegin: Bool { waitsForLimit || call.lacksKey }
+
+    /// A second request leaves no event.
     func requestCancel(
         _ request: Temporal.RequestCancelWorkflowExecutionRequest, _ change: inout Change,
         from other: Temporal.WorkflowExecution? = nil, initiatedEventID: Int64 = 0
     ) -> ExecutionResult {
-        guard !state.isCancelRequested else { return .done }
+        guard !state.isCancelRequested else {
+            ending.didRepeatCancel()
+            return .done
+        }
         state.isCancelRequested = true
         // A Swift workflow that has not begun has nothing to undo.
         if isSwiftWorkflow, state.firstTaskMilliseconds > change.now {
             close(.canceled, .workflowExecutionCanceled(), change)
             return .done
         }
-        endBackoff(change)
+        // A blocked run ends with this entry, and needs no task.
+        if !ending.isBlocked(change) { endBackoff(change) }
         record(
             .workflowExecutionCancelRequested(
                 cause: request.reason, externalInitiatedEventID: initiatedEventID, externalWorkflowExecution: other,
                 identity: request.identity), links: request.links, &change)
         // A run that waits for a limit or a key has not begun either. Nor has a Swift run that was paused before its time or its slot.
         let hasNotBegun =
-            waitsForLimit || call.lacksKey
-            || isSwiftWorkflow && isPaused && state.firstTaskMilliseconds > 0 && !awaitsParent
+            waitsToBegin || isSwiftWorkflow && isPaused && state.firstTaskMilliseconds > 0 && !awaitsParent
         if hasNotBegun, change.rules.cancelsWaitingRuns { close(.canceled, .workflowExecutionCanceled(), change) }
         return .done
     }
@@ -282,9 +288,9 @@ public final class Execution {
         close(status, attributes, links: links, change)
     }
 
-    /// Events in the history of a Temporal workflow. Beyond this, it is terminated.
+    /// Events in the history of a Temporal workflow. Beyond this, it is terminated, and a function stalls.
     static let eventCountMax: Int64 = 51_200
-    /// The history of a Temporal workflow. Beyond this, it is terminated.
+    /// The history of a Temporal workflow. Beyond this, it is terminated, and a function stalls.
     static let historyByteCountMax = 50 << 20
     /// Events that arrive during a workflow task. Beyond this, the task fails and is repeated.
     static let bufferedEventCountMax = 100
@@ -298,7 +304,7 @@ public final class Execution {
             isSwiftWorkflow
             ? history.byteCount >= 2 * change.limits.historyByteCountPerRunMax
             : history.count >= limits.eventCount || history.byteCount >= limits.historyByteCount
-        guard isTooLong else { return }
+        guard isTooLong, !room.stalls(change.rules) else { return }
         let exceeded = isSwiftWorkflow || history.byteCount >= limits.historyByteCount ? "size" : "count"
         let reason = "Workflow history \(change.rules.fillsAllFields ? exceeded : "size / count") exceeds limit."
         terminate(because: reason, &change)

@@ -99,6 +99,7 @@ extension Execution {
         visitor.visit(sdk, &value)
         visitor.visit(call, &value)
         visitor.visit(calling, &value)
+        visitor.visit(ending, &value)
     }
 
     @inline(__always)

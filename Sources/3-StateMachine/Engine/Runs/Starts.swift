@@ -190,6 +190,7 @@ package struct RunStarts {
             attributes.eagerExecutionAccepted =
                 isEager && run.call.objectID.map { engine.scope.keyLines[$0].isEmpty } ?? true
             run.sdk.didStart(header: attributes.header, change.rules)
+            run.ending.didStart(attributes, change.rules)
             if let outcome = start.outcome {
                 (attributes.lastCompletionResult, attributes.continuedFailure) = (outcome.result, outcome.failure)
             }

@@ -40,6 +40,7 @@ extension RunStarts {
             start.continuedExecutionRunID = former.state.runID
             start.initiator = successor.initiator
             run.sdk.didStart(header: start.header, change.rules)
+            run.ending.didStart(start, change.rules)
             start.continuedFailure = successor.failure
             start.lastCompletionResult = successor.state.lastCompletionResult
             // No worker could fetch a larger event.
@@ -126,32 +127,45 @@ struct RunChain {
     }
 
     /// The time of the run is over, or that of the whole chain, which ends it.
-    func timeOut(_ change: inout Change) {
+    func timeOut(_ change: inout Change) { run.closeForcibly(.timedOut, prepareTimeout(change), &change) }
+
+    /// The workflow's code has obeyed a request to cancel.
+    func endAsCancelled(details: [UInt8], _ completedID: Int64, _ change: borrowing Change) {
+        if run.ending.isCancelledByTimeout { return run.close(.timedOut, prepareTimeout(change), change) }
+        run.close(
+            .canceled, .workflowExecutionCanceled(workflowTaskCompletedEventID: completedID, details: details), change)
+    }
+
+    /// Sets the successor, and returns the last event.
+    private func prepareTimeout(_ change: borrowing Change) -> EventAttributes {
         let failure = Temporal.Failure.ofWorkflowTimeout
-        let isLast = run.state.chainExpiresMilliseconds > 0 && change.now >= run.state.chainExpiresMilliseconds
-        let (next, retryState) = isLast ? (nil, .timeout) : retry(after: failure.encoded(), change)
+        let (next, retryState) = hasExpired(change) ? (nil, .timeout) : retry(after: failure.encoded(), change)
         run.successor = next
-        run.closeForcibly(
-            .timedOut, .workflowExecutionTimedOut(retryState: retryState, newExecutionRunID: next?.state.runID ?? ""),
-            &change)
+        return .workflowExecutionTimedOut(retryState: retryState, newExecutionRunID: next?.state.runID ?? "")
+    }
+
+    private func hasExpired(_ change: borrowing Change) -> Bool {
+        run.state.chainExpiresMilliseconds > 0 && change.now >= run.state.chainExpiresMilliseconds
     }
 
     /// A run may fail, time out or complete without having noticed its cancellation, and the next run would not know of it.
-    private func endsChain(_ rules: Rules) -> Bool {
-        run.state.isCancelRequested && (run.isSwiftWorkflow || rules.cancelsChains)
+    /// The request of a timeout is only for its own run, unless the time of the chain is over.
+    private func endsChain(_ change: borrowing Change) -> Bool {
+        if run.ending.isCancelledByTimeout { return hasExpired(change) }
+        return run.state.isCancelRequested && (run.isSwiftWorkflow || change.rules.cancelsChains)
     }
 
     /// The next attempt, or the next run of a schedule.
     private func retry(
         after failure: [UInt8], _ change: borrowing Change
     ) -> (next: Successor?, retryState: Temporal.RetryState) {
-        if run.isSwiftWorkflow, endsChain(change.rules) { return (nil, .cancelRequested) }
+        if run.isSwiftWorkflow, endsChain(change) { return (nil, .cancelRequested) }
         let scheduled = nextByCron(failure: failure, result: run.state.lastCompletionResult, change)
         guard let policy = run.request.retryPolicy?.filled else { return (scheduled, .retryPolicyNotSet) }
         let decision = policy.nextAttempt(
             after: run.state.attempt, failure, now: change.now, end: run.state.chainExpiresMilliseconds, change.rules)
         guard case .after(let delay) = decision else { return (scheduled, decision.retryState) }
-        if endsChain(change.rules) {
+        if endsChain(change) {
             reached("a cancellation prevents the retry of a workflow")
             return (nil, .cancelRequested)
         }
@@ -162,7 +176,7 @@ struct RunChain {
     }
 
     private func nextByCron(failure: [UInt8], result: [UInt8], _ change: borrowing Change) -> Successor? {
-        guard !endsChain(change.rules), let schedule = CronSchedule(run.request.cronSchedule, zones: change.zones),
+        guard !endsChain(change), let schedule = CronSchedule(run.request.cronSchedule, zones: change.zones),
             let next = schedule.next(after: change.now, from: run.state.executionMilliseconds, change.rules)
         else { return nil }
         return makeSuccessor(

@@ -36,6 +36,7 @@ package struct UpdatePart: RunPart {
             if !request.completionCallbacks.isEmpty { try attach(request, toUpdateAt: index, change) }
             return expectRepetition(at: index, change)
         }
+        try run.room.require(for: "update", byteCount: request.byteCount, change)
         try requireRoom(for: request)
         run.state.updates.append(WorkflowUpdate(request, admittedIndex: change.index))
         expectRepetition(at: all.count - 1, change)

@@ -20,6 +20,7 @@ struct WorkerCommands {
         _ command: Temporal.Command, _ completedID: Int64, _ outcome: inout CommandOutcome, _ change: inout Change
     ) {
         let metadata = command.userMetadata
+        run.ending.willApply(command)
         switch command.attributes {
         case .scheduleActivityTaskCommandAttributes(let activity):
             let scheduledID = run.activities.schedule(activity, completedID, metadata, &change)
@@ -89,9 +90,7 @@ struct WorkerCommands {
         case .continueAsNewWorkflowExecutionCommandAttributes(let next):
             run.chain.continueAsNew(next, completedID, change)
         case .cancelWorkflowExecutionCommandAttributes(let cancel):
-            run.close(
-                .canceled,
-                .workflowExecutionCanceled(workflowTaskCompletedEventID: completedID, details: cancel.details), change)
+            run.chain.endAsCancelled(details: cancel.details, completedID, change)
         default: break
         }
     }

@@ -9,7 +9,7 @@ extension Execution { package var sdk: SDKPart { SDKPart(run: self) } }
 ///
 /// A worker of an older SDK would misread such a run, or use up its attempts. So a task that meets one leaves its queue for a
 /// while, which lets the tasks behind it pass. That leaves no event.
-/// - State: `sdkFormat`, `waitMarkerEventID`.
+/// - State: `sdkFormat`, `waitMarkerEventID`, `isTakenBySdk`.
 package struct SDKPart: RunPart {
     package let run: Execution
 
@@ -26,6 +26,10 @@ package struct SDKPart: RunPart {
 
     /// 0: any worker may have the run.
     package var format: UInt32 { run.state.sdkFormat }
+    /// A start by the command line, HTTP or a schedule names no format. Until its first task completes, only the worker tells.
+    var isOfFunction: Bool { format > 0 || run.state.isTakenBySdk }
+    /// Format 3 has brought that. Code of older formats relies on a timeout that ends its run.
+    var expectsCancellingTimeout: Bool { format >= 3 }
     /// The last marker that names the awaited signals; 0: there is none.
     package var waitEventID: Int64 { run.state.waitMarkerEventID }
 
@@ -58,6 +62,11 @@ package struct SDKPart: RunPart {
         return encoding?.elementsEqual(SDKName.ticketEncoding.utf8) == true
     }
 
+    func didHandOut(to workerFormat: UInt32, _ rules: Rules) {
+        guard workerFormat > 0, format == 0, rules.endsBlockedRuns, !run.state.hasCompletedTask else { return }
+        run.state.isTakenBySdk = true
+    }
+
     /// The end of a task's next deferral. It is scattered, so that many tasks do not return for the same few polls.
     func endOfDeferral(after count: Int32, _ change: borrowing Change) -> Int64 {
         let longest = min(100 << Int64(min(max(count, 0), 16)), Self.deferralMillisecondsMax)
@@ -87,6 +96,7 @@ package struct SDKPart: RunPart {
     /// - Parameter metadata: `temporal.api.sdk.v1.WorkflowTaskCompletedMetadata`, with `lang_used_flags` and `sdk_name` in
     ///   fields 2 and 3. A format is the first flag, and takes one byte.
     func didCompleteTask(metadata: [UInt8], _ rules: Rules) {
+        run.state.isTakenBySdk = false
         guard !metadata.isEmpty, rules.knowsSDKFormats,
             metadata.withUnsafeBytes({ $0.protobufField(3)?.starts(with: SDKName.sdkPrefix.utf8) }) == true
         else { return }

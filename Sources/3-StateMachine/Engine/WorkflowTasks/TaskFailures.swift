@@ -22,7 +22,9 @@ extension WorkflowTaskPart {
         let hadUpdates =
             !hadQueries && (!mayPass || run.updates.countFailure(of: task, change))
             && run.updates.abort(of: task, &change)
-        if cause == .grpcMessageTooLarge, change.rules.terminatesOversizedTasks, !hadQueries, !hadUpdates {
+        if cause == .grpcMessageTooLarge, change.rules.terminatesOversizedTasks, !hadQueries, !hadUpdates,
+            !run.room.stalls(change.rules)
+        {
             return run.terminate(.init(reason: "GrpcMessageTooLarge", identity: ExecutionMachine.identity), &change)
         }
         if change.rules.recordsTroubles, cause != .unhandledCommand {

@@ -57,7 +57,10 @@ package struct WorkflowTaskPart: RunPart {
     /// Milliseconds for a workflow task. A longer timeout is shortened.
     static let workflowTaskTimeoutMax: Int64 = 120_000
 
-    package var timeout: Int64 { run.state.request.taskTimeoutMilliseconds }
+    /// A short timeout of the run has shortened that of its tasks, but must not prevent its compensations.
+    package var timeout: Int64 {
+        max(run.state.request.taskTimeoutMilliseconds, run.ending.hasTimedOut ? Self.workflowTaskTimeoutDefault : 0)
+    }
 
     /// A worker that keeps failing has more and more time: it reports only its first failure, and lets the others time out.
     private func deadline(of task: PendingWorkflowTask) -> Int64 {
@@ -174,6 +177,7 @@ package struct WorkflowTaskPart: RunPart {
             run.state.workflowTask?.deferredMilliseconds = end
             return .done
         }
+        run.sdk.didHandOut(to: start.sdkFormat, change.rules)
         // A worker without the run in its cache gets the whole history, and the sticky queue is dropped.
         if !start.isFromStickyQueue { run.state.sticky = nil }
         return .task(handOut(identity: start.identity, requestID: start.requestID, change))
@@ -268,7 +272,7 @@ package struct WorkflowTaskPart: RunPart {
         let problem =
             run.commands.problem(in: request.commands, change)
             ?? run.updates.problem(in: request.checkedMessages(change.rules), request.commands, change.rules)
-            ?? run.children.problem(in: completion.functions)
+            ?? run.children.problem(in: completion.functions) ?? run.room.problem(in: request, change.rules)
         if let problem { return try refuse(task, problem, identity: request.identity, &change) }
         run.timers.restore(cancelledBy: request.commands, change)
         if request.commands.last?.isClosing == true, !run.state.bufferedEvents.isEmpty,

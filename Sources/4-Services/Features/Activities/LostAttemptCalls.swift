@@ -41,8 +41,10 @@ package enum LostAttemptCalls: FeatureCalls {
         _ database: StateDatabase
     ) throws(StorageError) -> ListLostAttemptsResponse {
         let sections = [RunKind.workflow, .activity].map { StateValue.int($0.section(of: namespace)) }
-        let kinds = [Wait.Kind.lost, .workflowPaused, .stepPaused, .stepInDoubt].map { "\($0.rawValue)" }
-            .joined(separator: ", ")
+        let kinds = [Wait.Kind.lost, .workflowPaused, .stepPaused, .stepInDoubt, .timedOut, .historyFull].map {
+            "\($0.rawValue)"
+        }
+        .joined(separator: ", ")
         let runs = try database.all(
             """
             SELECT run FROM wait_groups g CROSS JOIN run_waits w INDEXED BY waits_by_group ON w.namespace = g.namespace AND w.wait = g.wait

@@ -54,7 +54,7 @@ struct Explanation {
             case .lost where group.cause == Wait.result: [(WaitColumn.activity.rawValue, group.activity), cause]
             case .held, .otherShard, .lost: [cause]
             case .limit: [group.kind == .admission ? type : queue, cause]
-            case .workflowTaskFails, .messageLimit: [type, cause]
+            case .workflowTaskFails, .messageLimit, .timedOut, .historyFull: [type, cause]
             case .activityFails, .operationFails, .stepPaused, .stepInDoubt, .stepOverdue:
                 [(WaitColumn.activity.rawValue, group.activity), cause]
             case .noHandler: [(WaitColumn.activity.rawValue, group.activity)]
@@ -159,6 +159,8 @@ struct Explanation {
         case .noHandler: return "No handler takes the operations of \(endpoint), or its handlers do not keep up."
         case .messageLimit:
             return "\(type) waits for a signal or an update, but has reached the limit of \(group.cause) for one run."
+        case .timedOut: return "\(type) has timed out, but does not end: \(ofTimeout.cause)."
+        case .historyFull: return "The history of \(type) is full: it is at or near its limit of \(group.cause)."
         case .held: return ofHold.summary
         case .lost where group.cause == Wait.result:
             // Rows from below protocol level 10 have all activities in one group.
@@ -235,6 +237,11 @@ struct Explanation {
         case .messageLimit:
             return
                 "Cancel, reset or terminate these workflows. Change their code to continue as new before it reaches the limit."
+        case .timedOut: return ofTimeout.remedy + " Terminating a run skips its remaining compensations."
+        case .historyFull:
+            return
+                "Raise the limit with 'raftoral namespace update NAME \((RunLimit(rawValue: group.cause) ?? .events).flag)'. "
+                + "The runs continue at their next task or signal. Change their code to continue as new."
         case .held: return ofHold.remedy
         case .lost where group.cause == Wait.result:
             return
@@ -256,6 +263,20 @@ struct Explanation {
         case .limit:
             return "Wait, or raise the limit: 'raftoral limit list' and 'raftoral queue describe' show it."
         default: return ""
+        }
+    }
+
+    private var ofTimeout: (cause: String, remedy: String) {
+        switch group.cause {
+        case Wait.pause: ("it is paused", "Use 'raftoral workflow unpause ID', so that it can compensate.")
+        case Wait.step:
+            ("it waits for step \(name)", "Wait if the step or the compensation is slow. If it hangs, end its worker.")
+        case Wait.child: ("it waits for child \(name)", "Find out why the child does not end.")
+        default:
+            (
+                "its code has caught the cancellation, and waits",
+                "Send what it waits for, or let the code end after a cancellation."
+            )
         }
     }
 

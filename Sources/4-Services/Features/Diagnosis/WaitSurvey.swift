@@ -176,7 +176,7 @@ extension WaitGroup {
 extension WaitReason {
     static let stuck: [WaitReason] = [
         .noWorker, .workflowTaskFails, .activityFails, .backlog, .limit, .operationFails, .noHandler, .messageLimit,
-        .held, .otherShard, .lost, .stepPaused, .stepInDoubt, .stepOverdue,
+        .held, .otherShard, .lost, .stepPaused, .stepInDoubt, .stepOverdue, .timedOut, .historyFull,
     ]
     static let all =
         stuck + [.queued, .workflowTask, .activity, .paused, .child, .timer, .delayedStart, .signal]
@@ -206,6 +206,8 @@ extension WaitReason {
             case .stepInDoubt: .stepInDoubt
             case .stepOverdue: .stepOverdue
             case .messageLimit: .messageLimit
+            case .timedOut: .timedOut
+            case .historyFull: .historyFull
             }
     }
 

@@ -23,11 +23,15 @@ struct QuotaCalls {
     /// Workers ask again and again, so this node's own state will do.
     func getWorkerLimits(_ call: any ServiceCall, _ request: GetWorkerLimitsRequest) {
         let limits = workflows.engine.namespaces.limits(of: request.namespaceName)
+        let configuration = workflows.node.configuration
         call.respond(
             GetWorkerLimitsResponse(
                 historyEvents: limits.eventCount, historyBytes: limits.historyByteCount,
                 payloadBytes: limits.payloadByteCount, takesStreams: true, pausesSteps: true, finishesSteps: true,
-                hasObjects: workflows.engine.namespaces[request.namespaceName]?.hasObjects == true))
+                hasObjects: workflows.engine.namespaces[request.namespaceName]?.hasObjects == true,
+                compensatesTimeouts: workflows.engine.rules.compensatesTimeouts,
+                delaysChildren: workflows.engine.rules.delaysChildren,
+                findsMistakes: configuration.isDevelopment || configuration.development != nil))
     }
 
     func getUsage(_ call: any ServiceCall, _ request: GetNamespaceUsageRequest) {

@@ -128,12 +128,17 @@ extension RepairPoint {
             return point
         case .workflowExecutionTimedOutEventAttributes, .workflowExecutionTerminatedEventAttributes:
             if let error = steps.timeline.replayError { return try before(error: error, history, steps) }
+            // A function that has obeyed its timeout continues from before that request.
+            let isCancelled = steps.hasTimedOut && steps.timeline.isCancelledByTimeout
+            let stopID = (isCancelled ? steps.timeline.cancelRequestID : nil) ?? history.count
             var point = Self(
-                reason: .stop, eventID: history.count, faultID: history.count,
+                reason: .stop, eventID: stopID, faultID: stopID,
                 summary: "Continue from where the workflow was stopped.")
             // The code has not seen these failures, so it cannot have handled them.
-            let seenID = run.isSwiftWorkflow ? .max : steps.timeline.tasks.last?.eventID ?? 0
-            let unseen = steps.all.filter { $0.hasFailed && $0.endID > seenID && !options.names($0) }
+            let seenID = run.isSwiftWorkflow ? .max : steps.timeline.tasks.last { $0.eventID < stopID }?.eventID ?? 0
+            let unseen = steps.all.filter {
+                $0.hasFailed && $0.endID > seenID && !point.drops($0) && !options.names($0)
+            }
             point.retry(unseen.filter { $0.kind != .localActivity }, named: named, cause: nil, steps, options)
             return point
         default:

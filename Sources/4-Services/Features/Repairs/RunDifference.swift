@@ -259,7 +259,7 @@ struct RunDifference {
                 }
             }
         }
-        guard timeline.cancelRequestID ?? 0 >= point.eventID else { return }
+        guard timeline.cancelRequestID ?? 0 >= point.eventID, !timeline.isCancelledByTimeout else { return }
         plan.add(.lost, RepeatedStep(kind: "request to cancel the workflow", count: 1))
         doubt(.wanted, "The workflow was asked to cancel. The new run would continue without that request.")
     }

@@ -52,6 +52,8 @@ struct RunTimeline {
     private(set) var checkpoints: [Checkpoint] = []
     /// The request to cancel the workflow itself.
     private(set) var cancelRequestID: Int64?
+    /// That request is the timeout of a function.
+    private(set) var isCancelledByTimeout = false
     /// The non-determinism error, unless a workflow task has completed or the run was reset since.
     private(set) var replayError: String?
     private var next = Task(eventID: 0, newsIDs: [])
@@ -72,7 +74,9 @@ struct RunTimeline {
         case .timerFiredEventAttributes(let end): endTimer(end.startedEventID, id)
         case .timerCanceledEventAttributes(let end): endTimer(end.startedEventID, id)
         case .workflowExecutionSignaledEventAttributes(let signal): signals.append((signal.signalName, id))
-        case .workflowExecutionCancelRequestedEventAttributes: cancelRequestID = id
+        case .workflowExecutionCancelRequestedEventAttributes:
+            cancelRequestID = id
+            isCancelledByTimeout = event.isTimeoutRequest
         default: return
         }
     }

@@ -6,7 +6,12 @@ extension RunSearch {
     private static let running: Int64 = 1
     private static let paused: Int64 = 8
 
-    private var pausedKind: Int64 { (scope.namespace.kind == .activity ? Wait.Kind.paused : .workflowPaused).rawValue }
+    /// A condition on the wait group `g`. A paused run that has timed out counts as stuck.
+    private var isPausedGroup: SQL {
+        let kind = scope.namespace.kind == .activity ? Wait.Kind.paused : .workflowPaused
+        return
+            "(g.kind = \(kind.rawValue) OR g.kind = \(Wait.Kind.timedOut.rawValue) AND g.cause = \(StateValue.text(Wait.pause)))"
+    }
 
     /// Makes the comparisons of the status tell paused runs from running ones.
     func tellingPauses(in condition: Condition) throws(StorageError) -> Condition {
@@ -25,9 +30,8 @@ extension RunSearch {
     }
 
     private func hasPausedRuns() throws(StorageError) -> Bool {
-        try database.number(
-            "SELECT 1 FROM wait_groups WHERE namespace = ? AND kind = ? LIMIT 1", .integer(namespace),
-            .integer(pausedKind)) == 1
+        let sql: SQL = "SELECT 1 FROM wait_groups AS g WHERE namespace = \(namespace) AND \(isPausedGroup) LIMIT 1"
+        return try database.first(sql.text, sql.values) { $0.integer(0) } != nil
     }
 
     private static func separatesPauses(_ term: Term) -> Bool {
@@ -36,7 +40,7 @@ extension RunSearch {
     }
 
     private func openRuns(isPaused: Bool) -> Condition {
-        .term(Term(subject: .wait(isPaused ? "g.kind = \(pausedKind)" : "g.kind != \(pausedKind)")))
+        .term(Term(subject: .wait(isPaused ? isPausedGroup : "NOT \(isPausedGroup)")))
     }
 
     private func withPauses(in condition: Condition) -> Condition {

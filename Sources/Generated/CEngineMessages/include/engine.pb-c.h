@@ -135,6 +135,7 @@ typedef struct Raftoral__Engine__ChangeSearchAttributes Raftoral__Engine__Change
 typedef struct Raftoral__Engine__ChangeSearchAttributes__AddedEntry Raftoral__Engine__ChangeSearchAttributes__AddedEntry;
 typedef struct Raftoral__Engine__HistoryPosition Raftoral__Engine__HistoryPosition;
 typedef struct Raftoral__Engine__ExecutionState Raftoral__Engine__ExecutionState;
+typedef struct Raftoral__Engine__RunTimeout Raftoral__Engine__RunTimeout;
 typedef struct Raftoral__Engine__Trouble Raftoral__Engine__Trouble;
 typedef struct Raftoral__Engine__WorkflowPause Raftoral__Engine__WorkflowPause;
 typedef struct Raftoral__Engine__AttachedRequest Raftoral__Engine__AttachedRequest;
@@ -3309,6 +3310,18 @@ struct  Raftoral__Engine__ExecutionState
    */
   Raftoral__Engine__MadeCalls *made_calls;
   /*
+   * from protocol level 11 on, as are the next two fields. None: it has not passed
+   */
+  Raftoral__Engine__RunTimeout *passed_timeout;
+  /*
+   * the run has begun afresh, and has asked for no step, child or message
+   */
+  protobuf_c_boolean has_only_waited;
+  /*
+   * a worker of our SDKs has had its first task, which has not completed yet
+   */
+  protobuf_c_boolean is_taken_by_sdk;
+  /*
    * the last completions from other groups that its chain has taken
    */
   size_t n_taken_deliveries;
@@ -3377,11 +3390,35 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0, 0, NULL, NULL, NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0, 0, NULL, NULL, NULL, NULL, 0, 0, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
- * Why the code of a run fails: its workflow task, or a step of its function. It only explains, and decides nothing.
+ * The timeout of a function's run has passed, and the run may still compensate.
+ */
+struct  Raftoral__Engine__RunTimeout
+{
+  ProtobufCMessage base;
+  /*
+   * when it was noticed
+   */
+  int64_t milliseconds;
+  /*
+   * nobody else has asked to cancel the run, so it ends as timed out
+   */
+  protobuf_c_boolean is_cause;
+  /*
+   * the run has had its time to end, and counts as stuck
+   */
+  protobuf_c_boolean is_overdue;
+};
+#define RAFTORAL__ENGINE__RUN_TIMEOUT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__run_timeout__descriptor) \
+    , 0, 0, 0 }
+
+
+/*
+ * Why the code of a run fails: its workflow task, or a step of its function. It explains, and tells that a cancellation is blocked.
  */
 struct  Raftoral__Engine__Trouble
 {
@@ -6283,6 +6320,25 @@ Raftoral__Engine__ExecutionState *
 void   raftoral__engine__execution_state__free_unpacked
                      (Raftoral__Engine__ExecutionState *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__RunTimeout methods */
+void   raftoral__engine__run_timeout__init
+                     (Raftoral__Engine__RunTimeout         *message);
+size_t raftoral__engine__run_timeout__get_packed_size
+                     (const Raftoral__Engine__RunTimeout   *message);
+size_t raftoral__engine__run_timeout__pack
+                     (const Raftoral__Engine__RunTimeout   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__run_timeout__pack_to_buffer
+                     (const Raftoral__Engine__RunTimeout   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__RunTimeout *
+       raftoral__engine__run_timeout__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__run_timeout__free_unpacked
+                     (Raftoral__Engine__RunTimeout *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Trouble methods */
 void   raftoral__engine__trouble__init
                      (Raftoral__Engine__Trouble         *message);
@@ -7227,6 +7283,9 @@ typedef void (*Raftoral__Engine__HistoryPosition_Closure)
 typedef void (*Raftoral__Engine__ExecutionState_Closure)
                  (const Raftoral__Engine__ExecutionState *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__RunTimeout_Closure)
+                 (const Raftoral__Engine__RunTimeout *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__Trouble_Closure)
                  (const Raftoral__Engine__Trouble *message,
                   void *closure_data);
@@ -7447,6 +7506,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__change_search_attribut
 extern const ProtobufCMessageDescriptor raftoral__engine__change_search_attributes__added_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__run_timeout__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__trouble__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__workflow_pause__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor;

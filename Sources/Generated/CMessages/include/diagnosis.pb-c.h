@@ -143,6 +143,14 @@ typedef enum _Raftoral__WaitReason {
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_STEP_OVERDUE = 502,
   /*
+   * its timeout has cancelled a function's run, which does not end
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_TIMED_OUT = 700,
+  /*
+   * a function's run waits for a higher limit of its history
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_HISTORY_FULL = 701,
+  /*
    * Only of problems.
    */
   /*

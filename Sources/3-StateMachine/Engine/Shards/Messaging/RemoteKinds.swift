@@ -134,6 +134,7 @@ extension Deliveries {
             return $0.message.initiatedEventID == initiatedID
         }
         if isEarly, !change.injectedBugs.contains(.childEndOvertakesStart) { return nil }
+        if parent.room.delays(end, change.rules) { return nil }
         engine.update(parent, &change) { $0.children.didEnd(attributes, &$1) }
         return MessageAnswer(outcome: .done)
     }

@@ -22,7 +22,7 @@ struct WaitCursor: Sendable {
     func page(startedBefore milliseconds: Int64, _ reader: RunReader, _ database: StateDatabase) throws(StorageError)
         -> Page
     {
-        let kinds = [Wait.Kind.child, .operation, .lost].map { "\($0.rawValue)" }.joined(separator: ", ")
+        let kinds = [Wait.Kind.child, .operation, .lost, .timedOut].map { "\($0.rawValue)" }.joined(separator: ", ")
         let groups = try database.all(
             "SELECT namespace, wait FROM wait_groups WHERE (namespace, wait) >= (?, ?) AND kind IN (\(kinds)) AND count > 0 ORDER BY 1, 2 LIMIT ?",
             [.integer(group.section), .integer(group.id), .int(Self.pageCountMax + 1)]

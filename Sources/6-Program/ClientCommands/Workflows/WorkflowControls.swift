@@ -16,7 +16,9 @@ extension WorkflowCommands {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let run = try await client.shortID(target.run, of: target.id, in: target.namespace)
-            let ended = try await endedRun(run, client)
+            let before = try await describe(run, client)
+            // The cancellation of a Swift run that has continued as new goes to its successor.
+            let ended = before.flatMap { $0.status == .running || $0.isContinued && $0.taskQueue.isEmpty ? nil : $0 }
             try await client.write(
                 CancelWorkflowRequest(
                     workflowID: target.id, runID: ended?.runID ?? run, reason: reason, namespace: target.namespace))
@@ -27,16 +29,22 @@ extension WorkflowCommands {
                     : "none of its code runs, and nothing is undone. A repair may now need consent"
                 return "! \(target.id) had already ended (\($0.status)), so \(effect)"
             }
-            client.report(["workflowID": target.id], notice ?? "✓ \(target.id) is asked to end")
+            guard let before, let wait = await client.waits(of: [before], in: target.namespace)[before],
+                Self.blockingReasons.contains(wait.reason)
+            else { return client.report(["workflowID": target.id], notice ?? "✓ \(target.id) is asked to end") }
+            let lines = ["! \(target.id) is asked to end, but the request cannot arrive yet"] + WaitView(wait).lines
+            client.report(["workflowID": target.id, "blockedBy": wait.reason.name], lines.joined(separator: "\n  "))
         }
 
+        /// With these, the code of a run does not get to act on its cancellation.
+        private static let blockingReasons: [WaitReason] = [
+            .workflowTaskFails, .workflowPaused, .noWorker, .backlog, .limit, .held, .historyFull, .timedOut,
+        ]
+
         /// The response to a cancellation does not say whether the run had ended.
-        private func endedRun(_ run: RunID?, _ client: ClusterClient) async throws(ClientFailure) -> WorkflowSummary? {
+        private func describe(_ run: RunID?, _ client: ClusterClient) async throws(ClientFailure) -> WorkflowSummary? {
             do throws(ClientFailure) {
-                let summary = try await client.describe(run?.description, of: target.id, in: target.namespace).summary
-                // The cancellation of a Swift run that has continued as new goes to its successor.
-                let isForwarded = summary.isContinued && summary.taskQueue.isEmpty
-                return summary.status == .running || isForwarded ? nil : summary
+                return try await client.describe(run?.description, of: target.id, in: target.namespace).summary
             } catch {
                 // A description that is refused or too large must not prevent the cancellation.
                 if error.code == .unavailable || error.isTimeout { throw error }

@@ -66,6 +66,10 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
     package static let replacedClusterRests = Rule(.oneCluster, "a replaced cluster does not serve")
     package static let archiveRestores = Rule(.restorable, "the archive restores to the time that the status names")
     package static let endsHaveCauses = Rule(.noSurprises, "a termination has a cause")
+    package static let timeoutsCompensate = Rule(.steps, "a function that times out compensates, or is stuck")
+    package static let blockedRunsEnd = Rule(.steps, "a cancellation ends a blocked function unless a step has begun")
+    package static let fullFunctionsStall = Rule(.steps, "a full history refuses signals, and ends no function")
+    package static let childrenKeepDelays = Rule(.noSurprises, "a child begins after its delay, and is only cancelled")
     package static let refusalsHaveCauses = Rule(
         .noSurprises, "a namespace refuses starts only if somebody has asked for that")
     package static let failuresHaveCauses = Rule(.noSurprises, "a message fails only for the state of its receiver")

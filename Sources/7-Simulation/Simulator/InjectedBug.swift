@@ -112,8 +112,17 @@ package struct InjectedBug: Sendable {
 
     package static let all: [InjectedBug] = [
         ofNodes, ofCommands, ofOperations, ofFailovers, ofFounding, ofGroups, ofGroupFailovers, ofShards, ofPlans,
-        ofObjects,
+        ofObjects, ofEnds,
     ].flatMap { $0 }
+
+    private static let ofEnds: [InjectedBug] = [
+        exerciseBug("a timeout skips the compensations of a function", .timeouts) { $0.bugs = [.endsAtTimeouts] },
+        exerciseBug("a cancellation ends a blocked function after its step", .cancellations) {
+            $0.bugs = [.endsBegunRuns]
+        },
+        exerciseBug("signals overfill the history of a function", .fullHistories) { $0.bugs = [.overfillsHistories] },
+        exerciseBug("a child ignores its delay", .delays) { $0.bugs = [.ignoresDelaysOfChildren] },
+    ]
 
     private static let ofNodes: [InjectedBug] = [
         // The core.

@@ -108,13 +108,15 @@ extension Exercise {
         }
     }
 
+    /// - Parameter key: says which formats of functions the worker reads.
     func serveWorkflows(
-        deployment: [UInt8] = [],
+        deployment: [UInt8] = [], key: String = "",
         _ decide: @escaping (_ id: String, WorkflowTask) throws -> Temporal.RespondWorkflowTaskCompletedRequest
     ) {
-        let poll = Temporal.PollWorkflowTaskQueueRequest(
+        var poll = Temporal.PollWorkflowTaskQueueRequest(
             namespace: namespace, taskQueue: .init(name: name, kind: .normal), identity: name,
             deploymentOptions: deployment)
+        poll.workerInstanceKey = key
         serve(poll) { [self] first in
             var task = first
             guard !task.taskToken.isEmpty else { return }

@@ -37,6 +37,8 @@ final class Exercise {
     private(set) var doubtCount = 0
     /// False once only the deletion of its namespace is left.
     var hasWorkers = true
+    /// The cluster may refuse the commands of its workers.
+    var mayFillHistories = false
     private var calmSince: Nanoseconds
     private var isDisturbed = false
     private var isOver = false
@@ -216,7 +218,10 @@ final class Exercise {
     /// Sends a worker's answer. Returns nil if its task is over.
     @discardableResult
     func answer<Request: MethodRequest>(_ request: Request) async throws -> Request.Answer? {
-        let result = try await call(request, line: -1) { $0.code == .notFound || $0.message == "UnhandledCommand" }
+        let result = try await call(request, line: -1) {
+            $0.code == .notFound || $0.message == "UnhandledCommand"
+                || mayFillHistories && $0.code == .invalidArgument
+        }
         return try? result.get()
     }
 }

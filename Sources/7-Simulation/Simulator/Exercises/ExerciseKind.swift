@@ -10,6 +10,7 @@ enum ExerciseKind: String, CaseIterable {
     case calendar, overlap, cadence, dispatch, pace, runSlots, activitySlots, quotas, retention, coldStorage
     case workflowJob, signalJob, endingJob, activityJob, stoppedJob, standalone, controls, routing, operations,
         registers
+    case timeouts, cancellations, fullHistories, delays
 
     var rule: Rule {
         switch self {
@@ -23,6 +24,10 @@ enum ExerciseKind: String, CaseIterable {
         case .controls: .controlsActOnAll
         case .routing: .tasksFollowRouting
         case .registers: .variablesAreLinearizable
+        case .timeouts: .timeoutsCompensate
+        case .cancellations: .blockedRunsEnd
+        case .fullHistories: .fullFunctionsStall
+        case .delays: .childrenKeepDelays
         }
     }
 
@@ -57,6 +62,10 @@ enum ExerciseKind: String, CaseIterable {
         case .routing: try await RoutingExercise(client).play()
         case .operations: try await OperationExercise(client).play()
         case .registers: try await VariableExercise(client: client).play()
+        case .timeouts: try await EndExercise(client).playTimeouts()
+        case .cancellations: try await EndExercise(client).playCancellations()
+        case .fullHistories: try await EndExercise(client).playFullHistory()
+        case .delays: try await EndExercise(client).playDelays()
         }
         guard client.ownsNamespace else { return }
         client.hasWorkers = false

@@ -19,10 +19,11 @@ struct FunctionCode {
     static let queue = Temporal.TaskQueue(name: "app", kind: .normal)
     static let lease = Nanoseconds.seconds(10)
     /// `sdk_name` and `lang_used_flags` of `temporal.api.sdk.v1.WorkflowTaskCompletedMetadata`.
-    static let metadata = field(3, Array("raftoral-simulator".utf8)) + field(2, [2])
+    static let metadata = field(3, Array("raftoral-simulator".utf8)) + field(2, [3])
+    static let header = field(1, field(1, Array("raftoral-format-3".utf8)) + field(2, []))
+    static let workerKey = "app/raftoral-3"
 
     private static let leaseDuration = Temporal.Duration(milliseconds: Int64(lease / 1_000_000))
-    private static let header = field(1, field(1, Array("raftoral-format-2".utf8)) + field(2, []))
     /// A child outlasts most disasters of its parent.
     private static let childStages = "retried 20000"
 

@@ -70,7 +70,7 @@ final class FunctionRules {
     }
 
     func olderWorkerGot(taskOf run: Temporal.WorkflowExecution?) {
-        if let run { auditor.report(.formatsAreKept, "a worker without format 2 has a task of \(run.workflowID)") }
+        if let run { auditor.report(.formatsAreKept, "a worker without format 3 has a task of \(run.workflowID)") }
     }
 
     func longPollFailed(_ path: String, at address: HostPort, sentAt: Nanoseconds, _ status: GRPCStatus) {

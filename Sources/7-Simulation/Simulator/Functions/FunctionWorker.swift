@@ -19,7 +19,7 @@ final class FunctionWorker {
     /// Nobody polls it, so the tasks that no response carries take the normal queue.
     private static let stickyQueue = Temporal.TaskQueue(
         name: "app-sticky", kind: .sticky, normalName: FunctionCode.queue.name)
-    private static let key = "app/raftoral-2"
+    private static let key = FunctionCode.workerKey
     private static let pollCount = 4
 
     init(_ outside: Outside, _ rules: FunctionRules, _ network: SimulatedNetwork) {
@@ -37,9 +37,9 @@ final class FunctionWorker {
         }
     }
 
-    /// A worker that reads only format 1 of histories polls the same queue for this time.
+    /// A worker that reads only the formats before 3 polls the same queue for this time.
     func addOlderWorker(for time: Nanoseconds) {
-        poll(Self.workflowPoll("older"), until: outside.now + time) { [rules] task, _, _ in
+        poll(Self.workflowPoll("older/raftoral-2"), until: outside.now + time) { [rules] task, _, _ in
             if !task.isEviction { rules.olderWorkerGot(taskOf: task.workflowExecution) }
         }
         poll(Self.stepPoll("older"), until: outside.now + time) { [rules] task, _, _ in

@@ -194,9 +194,6 @@ def test_changed_code_sees_what_the_run_has_seen_or_stalls_until_a_rollback(is_s
         if seed >= PROGRAM_COUNT:
             program, changed, touched = move_draw(chance, program)
         has_twin = any(one != other and one.kind == other.kind not in ("step", "item") for one in touched for other in program.lines)
-        # An app that is not strict accepts a value that loses a part.
-        if not is_strict and changed.model == "renamed field":
-            continue
         is_harmless = changed.model in ("first", "optional field") and not has_twin and [one.kind for one in touched] in ([], ["uuid"], ["random"])
         is_harmless &= seed < PROGRAM_COUNT
         running, old, new = (release(one, is_strict) for one in (program, program, changed))

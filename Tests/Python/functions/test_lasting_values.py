@@ -16,7 +16,7 @@ import pytest
 from pydantic import BaseModel, PrivateAttr, create_model
 from raftoral._errors import Unfit, Unstorable, UsageError
 from raftoral._wire import values
-from raftoral._wire.rules import LENIENT, STRICT
+from raftoral._wire.rules import FORMAT_2, LENIENT, STRICT
 from sqlalchemy import orm
 
 from functions.generated_values import Color, Grade, History, portrait
@@ -50,15 +50,15 @@ def test_what_is_stored_by_number_keeps_its_name_or_stalls(kind):
 
     old = make(("a", "b"))
     edits = [names for count in (2, 3) for names in itertools.permutations("abc", count)]
-    for place, (rules, is_foreign) in itertools.product(PLACES, [(STRICT, False), (STRICT, True), (LENIENT, False)]):
+    for place, (rules, is_foreign) in itertools.product(PLACES, [(STRICT, False), (STRICT, True), (LENIENT, False), (FORMAT_2, False)]):
         _, replay = begin(rules, *place(old, old(5, 7) if kind is tuple else old.b), is_foreign)
         for names in edits:
-            if rules is LENIENT and not {"a", "b"} <= set(names):
+            if rules is FORMAT_2 and not {"a", "b"} <= set(names):
                 continue
             try:
                 read = inner(replay(place(make(names), None)[0]))
             except Unfit:
-                assert rules is STRICT and names[:2] != ("a", "b")
+                assert rules is not FORMAT_2 and names[:2] != ("a", "b")
             else:
                 assert read == tuple({"a": 5, "b": 7, "c": 0}[name] for name in names) if kind is tuple else read.name == "b"
 
@@ -135,12 +135,13 @@ def test_a_drawn_private_attribute_is_the_same_in_each_replay(cls, rules):
     assert "hidden" not in str(history.markers)
 
 
-def test_only_a_strict_run_stalls_if_one_field_goes_and_another_comes():
+def test_a_new_run_stalls_if_one_field_goes_and_another_comes():
     old, new = create_model("Order", legacy=str), create_model("Order", note=(str, ""))
-    _, replay = begin(LENIENT, old, old(legacy="a"))
+    _, replay = begin(FORMAT_2, old, old(legacy="a"))
     assert replay(new) == replay(new) == new()
-    with pytest.raises(Unfit, match="validation_alias='legacy'"):
-        begin(STRICT, old, old(legacy="a"))[1](new)
+    for rules in STRICT, LENIENT:
+        with pytest.raises(Unfit, match="validation_alias='legacy'"):
+            begin(rules, old, old(legacy="a"))[1](new)
 
 
 class Count:

@@ -20,7 +20,7 @@ from pydantic import BaseModel, Field, create_model
 from raftoral._errors import Unfit, Unstorable, UsageError
 from raftoral._wire import codec, names, rules, values
 from raftoral._wire import schema as pb
-from raftoral._wire.rules import FORMAT_1, LENIENT, STRICT
+from raftoral._wire.rules import FORMAT_1, FORMAT_2, LENIENT, STRICT
 
 from functions.generated_values import Grade, History, Row, portrait
 from functions.sites import node_command
@@ -192,8 +192,8 @@ def test_a_changed_union_never_gives_another_member(chosen):
             read(hint)
 
 
-def test_only_a_strict_app_refuses_a_renamed_class_and_json_that_fits_two_classes():
-    assert stored(Declined("a"), Approved | Declined, LENIENT, Approved | Refused) == Refused("a")
+def test_a_new_run_refuses_a_renamed_class_and_a_strict_one_json_that_fits_two_classes():
+    assert stored(Declined("a"), Approved | Declined, FORMAT_2, Approved | Refused) == Refused("a")
     assert LENIENT.unpack(values.pack({"id": "a"}), Approved | Declined, "it") == Approved("a")
     with pytest.raises(Unfit, match="other types"):
         stored(Declined("a"), Declined, STRICT, Refused)

@@ -56,7 +56,7 @@ class Format:
         self.raises_unfit_results = number == 2 and not is_strict
 
         is_checked = number >= 3 or is_strict
-        # A removed patch, a moved signal, a timer of another length and a surplus command stall the run.
+        # A renamed field, a removed patch, a moved signal, a timer of another length and a surplus command stall the run.
         self.checks_changes = is_checked
         # A saga or a task group knows its own tasks, and stalls the run if that is unclear.
         self.checks_blocks = is_checked

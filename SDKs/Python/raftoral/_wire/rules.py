@@ -148,7 +148,7 @@ class Rules(Format):
         """
         metadata = payload.metadata
         if not self.has_notes and NOTES_KEY in metadata and notes.exceeds_format_1(metadata[NOTES_KEY]):
-            return LENIENT.take(payload, hint, what)
+            return FORMAT_2.take(payload, hint, what)
         if not self.has_notes or not metadata.get("encoding", b"").startswith(b"json/"):
             if is_step and values.ANSWER_NOTE in metadata.get(NOTES_KEY, b""):
                 _check_answer(values.take(payload), hint, what)
@@ -178,9 +178,9 @@ class Rules(Format):
                 self._doubt(Problem(f"was stored with other types than {declared} has now; keep the former ones"))
             has_copy = is_step and (reader.was_exact or "accepted" in reader.notes)
             needs_copy = bool(reader.conversion_count or reader.has_validated) and not has_copy and declared.may_expire
-            has_names = declared.records or declared.has_labels or self.refuses_losses and declared.reorders_keys
+            has_names = declared.records or declared.has_labels or self.checks_changes and declared.reorders_keys
             if needs_copy or (reader.conversion_count or reader.incomplete) and has_names:
-                pin = Pin(_recorded(pins, key), reader, self._doubt)
+                pin = Pin(_recorded(pins, key), reader, self.checks_changes)
                 if needs_copy and pins and pin.is_first:
                     pin.accepted = copy_of(value, payload.data, declared, self.refuses_losses)
                 self._settle(value, json.loads(payload.data), declared, pin, pins, key)
@@ -191,7 +191,7 @@ class Rules(Format):
             raise Unfit(f"{what} does not fit its type hint: {problem}") from None
 
     def _settle(self, value: Any, data: Any, hint: Hint, pin: Pin, pins: Pins | None, key: str) -> None:
-        if self.refuses_losses and hint.has_labels:
+        if self.checks_changes and hint.has_labels:
             pin.check_meanings(value)
         records = [found for found in records_in(value, data, hint) if pin.concerns(found.value)]
         pin.check_gains(records)
@@ -205,7 +205,7 @@ class Rules(Format):
             pins.pin(key, values.pack(content).payloads[0])
 
     def _doubt(self, problem: Problem) -> None:
-        if self.refuses_losses:
+        if self.checks_changes:
             raise problem
 
     def unpack(self, packed: pb.Payloads, hint: Any, what: str, pins: Pins | None = None, key: str = "") -> Any:

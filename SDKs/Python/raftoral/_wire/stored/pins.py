@@ -2,14 +2,13 @@
 
 The first read records a pin: the defaults that it has drawn, and the keys that it has ignored. A replay takes those defaults.
 If it ignores a further key while a further field takes its default, that field may have been renamed.
-A strict run also records the names that it has given to numbers and positions, and the properties that it could read.
+A run that checks changes also records the names that it has given to numbers and positions, and the properties that it could read.
 """
 
 import contextlib
 import copy
 import json
 from collections import Counter
-from collections.abc import Callable
 from typing import Any
 
 from .gaps import Found
@@ -23,9 +22,9 @@ from .writer import Writer
 
 
 class Pin:
-    def __init__(self, recorded: dict[str, Any] | None, reader: Reader, doubt: Callable[[Problem], None]) -> None:
+    def __init__(self, recorded: dict[str, Any] | None, reader: Reader, checks_changes: bool) -> None:
         """`recorded` is None in the first read."""
-        self.is_first, self.reader, self.doubt = recorded is None, reader, doubt
+        self.is_first, self.reader, self.checks_changes = recorded is None, reader, checks_changes
         self.ignored: set[str] = set((recorded or {}).get("ignored", ()))
         self.absent: set[str] = set((recorded or {}).get("absent", ()))
         self.defaults: dict[str, Any] = (recorded or {}).get("defaults", {})
@@ -36,6 +35,16 @@ class Pin:
         self.unseen: dict[str, int] = (recorded or {}).get("unseen", {})
         self.accepted: dict[str, Any] | None = None
         self.writer = Writer()
+
+    def doubt(self, problem: Problem) -> None:
+        """For a change of code that the run may misread."""
+        if self.checks_changes:
+            raise problem
+
+    def lose(self, problem: Problem) -> None:
+        """For a part that the stored value lacks."""
+        if self.reader.is_strict:
+            raise problem
 
     def content(self) -> dict[str, Any] | None:
         """What the first read must record."""
@@ -76,13 +85,13 @@ class Pin:
         for key in lost:
             if key in record.derived and not found.still_derives(key):
                 self.doubt(Problem("was stored, and is now a property with another value; keep the field", *found.path, key))
-        if self.is_first and self.reader.is_strict:
+        if self.is_first and self.checks_changes:
             self.derived.update(name for name in record.derived.values() if name not in noted)
 
     def check(self, found: Found) -> None:
         is_identified = id(found.value) in self.reader.identified
         if not is_identified and (twin := found.twin()):
-            self.doubt(Problem(f"fits both {found.member} and {twin}; give each a field with its own Literal", *found.path))
+            self.lose(Problem(f"fits both {found.member} and {twin}; give each a field with its own Literal", *found.path))
         is_own = is_identified and (self.reader.is_declared or self.reader.incomplete.get(id(found.value), False))
         if self.is_first and not is_own:
             self.ignored.update(found.ignored)
@@ -109,7 +118,7 @@ class Pin:
             elif entry := self.defaults.get(key):
                 held[name] = Reader({"shapes": self.shapes}, True).read(entry[0], entry[1], ANY)
             if name in drawn and key not in self.defaults:
-                self.doubt(Problem("is not stored, so each replay draws another; make it a field or a constant", *path))
+                self.lose(Problem("is not stored, so each replay draws another; make it a field or a constant", *path))
 
     def settle(self, found: Found) -> None:
         if id(found.value) not in self.reader.identified:
@@ -121,7 +130,7 @@ class Pin:
             key = own if own in self.defaults else shared
             if name in found.record.excluded:
                 if found.is_drawn(name):
-                    self.doubt(Problem("is excluded, so each replay draws another default", *path))
+                    self.lose(Problem("is excluded, so each replay draws another default", *path))
             elif self.is_first:
                 self.absent.add(name)
                 self.record(found, name, own, shared)
@@ -138,9 +147,9 @@ class Pin:
     def record(self, found: Found, name: str, own: str, shared: str) -> None:
         field, item = found.record.fields[name], getattr(found.value, name, MISSING)
         is_constant = type(item) is type(field.default) and item == field.default
-        # A strict run also keeps a constant, which the next release may change.
+        # A constant is kept, too, which the next release may change.
         is_empty = field.factory in (list, dict, set) and not item
-        if item is MISSING or not self.reader.is_strict and (is_constant or is_empty):
+        if item is MISSING or not self.checks_changes and (is_constant or is_empty):
             return
         try:
             written = self.writer.split(item)
@@ -152,4 +161,4 @@ class Pin:
         if not is_default or self.defaults.setdefault(shared, entry) != entry:
             self.defaults[own] = entry
         if not entry and found.is_drawn(name):
-            self.doubt(Problem("has a default that cannot be stored, so each replay draws another", *found.path, name))
+            self.lose(Problem("has a default that cannot be stored, so each replay draws another", *found.path, name))

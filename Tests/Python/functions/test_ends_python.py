@@ -160,6 +160,20 @@ def test_a_kept_step_stalls_the_return_unless_it_is_awaited_or_closed(fate):
     assert first == "first" and {"forgotten": "never awaited", "awaited": "later completed", "closed": "completed", "failure": "failed"}[fate] in " ".join(rest)
 
 
+@pytest.mark.parametrize("is_at_once", [True, False])
+def test_a_step_is_cancelled_with_the_task_that_was_to_await_it(is_at_once):
+    async def work(ctx):
+        async def gated(later):
+            await asyncio.Event().wait()
+            await later
+
+        loser = asyncio.create_task(gated(step(ctx, "loser")))
+        await (asyncio.sleep(0) if is_at_once else step(ctx, "winner"))
+        loser.cancel()
+
+    assert play(work) == ["winner", "completed"][is_at_once:]
+
+
 def test_a_step_that_a_failure_drops_delays_no_compensation():
     def checked(item):
         if item == "b":

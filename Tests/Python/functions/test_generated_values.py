@@ -120,11 +120,11 @@ def test_a_replay_with_a_changed_model_sees_what_the_run_saw_or_stalls():
         seen = rules.step_result("it", packed, list[old], history)
         history.is_replaying = True
 
-        edit = drawn.choice(["none", "add", "add drawn", "remove", *["rename", "default"] * rules.is_strict])
+        edit = drawn.choice(["none", "add", "add drawn", "remove", "rename", "default"])
         moved = fields.pop("a") if edit in ("remove", "rename") else None
         fields |= {"add": {"new": 2}, "add drawn": {"new": "drawn"}, "rename": {"z": moved}, "default": {"a": 2}}.get(edit, {})
         new = model_of(fields, is_dataclass)
-        drops_stored = rules.is_strict and edit == "remove" and any("a" in row for row in json.loads(packed.payloads[0].data))
+        drops_stored = rules is STRICT and edit == "remove" and any("a" in row for row in json.loads(packed.payloads[0].data))
         try:
             replays = [rules.step_result("it", packed, list[new], history) for _ in range(2)]
         except Unfit:

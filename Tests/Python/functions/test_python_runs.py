@@ -304,7 +304,8 @@ def test_a_large_result_holds_back_only_steps(history, monkeypatch):
         await asyncio.gather(*children, ctx.send("other", "go"), *steps, ctx.sleep(1))
 
     assert decide(history, work) is None
-    assert [one.HasField("schedule_activity_task_command_attributes") for one in commands] == [False] * 31 + [True] * 24 + [False]
+    assert [one.HasField("schedule_activity_task_command_attributes") for one in commands] == [False] * 31 + [True] * 24 + [False] * 2
+    assert commands[-1].record_marker_command_attributes.marker_name == "raftoral/seen"
 
 
 @needs_raftoral

@@ -100,6 +100,7 @@ class Task(asyncio.Task[Any]):
         for compensation in self.undos:
             compensation.is_interrupted = True
         loop: Any = self.get_loop()
+        loop.note_cancellation(self)
         canceller = internals.canceller(frame_at(1))
         if not canceller:
             self.is_unwanted = True
@@ -345,6 +346,9 @@ class RunLoop(_FixedLoop):
         # This callback is neither a waiter nor a group.
         asyncio.Task.add_done_callback(task, self.forget)
         return task
+
+    def note_cancellation(self, task: Task) -> None:
+        """The task is about to be cancelled."""
 
     def forget(self, task: Task) -> None:
         del self.tasks[task]

@@ -42,6 +42,8 @@ from .wakeups import LostWakeups, Wakeup, describe
 _NEW_KEYS_HEADER = "raftoral-new-keys"
 # Code that answers each cancellation of a leftover task with a new task is left behind after so many rounds.
 _CLEANUP_ROUND_COUNT = 1_000
+# Test servers give each run this timeout of 10 years.
+_ENDLESS_SECONDS = 315_360_000
 
 
 def _seeded_id(seed: str, workflow_id: str, started: pb.WorkflowExecutionStartedEventAttributes) -> str:
@@ -153,7 +155,8 @@ class Run(RunState):
         if started.HasField("parent_workflow_execution"):
             # A part of a message would keep the whole history in memory.
             self.parent = pb.WorkflowExecution.FromString(started.parent_workflow_execution.SerializeToString())
-        self.has_timeout = bool(started.workflow_execution_timeout.ByteSize() or started.workflow_run_timeout.ByteSize())
+        for timeout in started.workflow_execution_timeout, started.workflow_run_timeout:
+            self.has_timeout |= bool(timeout.seconds or timeout.nanos) and timeout.seconds < _ENDLESS_SECONDS
         if started.HasField("search_attributes"):
             self.flow_key = stored_key(started.search_attributes)
         if started.HasField("header") and (fields := started.header.fields):
@@ -209,6 +212,15 @@ class Run(RunState):
             self.stall(complaint)
         if holder:
             holder.suspend(self)
+
+    def begin_task(self, coroutine: Any, name: str | None, context: contextvars.Context | None) -> Task:
+        task = RunState.begin_task(self, coroutine, name, context)
+        self.unawaited.task_serial = task.serial
+        return task
+
+    def note_cancellation(self, task: Task) -> None:
+        if not (self.is_evicted or task.done() or self.main.done()):
+            self.unawaited.cancelled_serial = max(self.unawaited.cancelled_serial, task.serial)
 
     def has_foreign_change(self) -> bool:
         return self.holder is not None and not self.is_evicted and self.holder.is_seal_broken()

@@ -1,6 +1,8 @@
 """How a run or a client writes and reads the user's values. `what` names a value in messages."""
 
 import contextlib
+import copy
+import functools
 import hashlib
 import json
 import types
@@ -72,6 +74,14 @@ def _check_answer(value: object, source: Any, what: str) -> None:
 
 
 class Rules(Format):
+    sorts_sets = False
+
+    @functools.cached_property
+    def sorting(self) -> "Rules":
+        """These rules for a request whose bytes must be alike in all processes. The keys of children digest unsorted ones."""
+        (rules := copy.copy(self)).sorts_sets = True
+        return rules
+
     def result_hint(self, function: Any, args: Sequence[Any] = (), kwargs: dict[str, Any] | None = None) -> Any:
         """Raises `UsageError` if no result of this call could be read."""
         if not self.has_notes:
@@ -92,7 +102,7 @@ class Rules(Format):
             return b""
         declared = None if hint is UNKNOWN else ANY if hint is None or hint is type(None) else hint_of(hint)
         try:
-            stored = notes.write(value, declared, self.refuses_losses)
+            stored = notes.write(value, declared, self.refuses_losses, self.sorts_sets)
         except Problem as problem:
             remedy = problem.remedy if isinstance(problem, TooDeep) else values.JSON_REMEDY
             raise Unstorable(f"{what} cannot be stored: {problem}. {remedy}") from None

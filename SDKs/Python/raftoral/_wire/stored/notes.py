@@ -26,13 +26,13 @@ class Stored(NamedTuple):
     loss: Problem | None = None
 
 
-def write(value: object, hint: Hint | None, is_strict: bool) -> Stored:
+def write(value: object, hint: Hint | None, is_strict: bool, sorts_sets: bool = False) -> Stored:
     """Writes a value, and reads it again to find its loss. Without a hint, the reader is taken to name the value's classes."""
     if is_plain(value):
         text = to_json(value)
         if hint is None or hint.is_any or hint.source is type(value) or _needs_no_notes(value, text, hint):
             return Stored(text)
-    writer = Writer(normalizes=not is_strict)
+    writer = Writer(normalizes=not is_strict, sorts_sets=sorts_sets)
     data, root = writer.split(value)
     text = to_json(data)
     notes: dict[str, Any] = {"shapes": list(writer.table), "root": root}
@@ -57,7 +57,11 @@ def write(value: object, hint: Hint | None, is_strict: bool) -> Stored:
             attempt["hint"] = "exact"
         elif hint and hint.may_expire and (accepted := copy_of(read, text, hint, is_strict)):
             attempt["accepted"] = accepted
-        return Stored(text, to_json(attempt), _loss(value, read, reader))
+        loss = _loss(value, read, reader)
+        # A set that a hint turns into a list is compared in its own order. An iterator cannot be written twice.
+        if loss and sorts_sets and not any(shape[0] == "Iterator" for shape in writer.table):
+            loss = write(value, hint, is_strict).loss
+        return Stored(text, to_json(attempt), loss)
     return Stored(text, to_json(notes), loss)
 
 

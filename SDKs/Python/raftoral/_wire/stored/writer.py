@@ -60,9 +60,9 @@ def _is_alias(key: object, name: object) -> bool:
 class Writer:
     """`given` is what the serializer of an enclosing model has made of a part. It stays, because it may hide something."""
 
-    def __init__(self, has_text_bytes: bool = True, may_consume: bool = True, normalizes: bool = False) -> None:
+    def __init__(self, has_text_bytes: bool = True, may_consume: bool = True, normalizes: bool = False, sorts_sets: bool = False) -> None:
         self.has_text_bytes, self.may_consume = has_text_bytes, may_consume
-        self.normalizes = normalizes
+        self.normalizes, self.sorts_sets = normalizes, sorts_sets
         # By the id of a record: its normalized copy. The originals are held, so that no id is reused.
         self.copies: dict[int, Any] = {}
         self.originals: list[object] = []
@@ -174,7 +174,10 @@ class Writer:
             given = [MISSING] * len(value)
         elif type(given) is not list or len(given) != len(value):
             raise _Custom
-        parts = [self.part(index, item, given[index]) for index, item in enumerate(value)]
+        items: Iterable[tuple[Any, Any]] = zip(value, given, strict=True)
+        if self.sorts_sets and isinstance(value, set | frozenset):
+            items = sorted(items, key=lambda pair: to_json(Writer(sorts_sets=True).write(*pair)[0]))
+        parts = [self.part(index, item, given_item) for index, (item, given_item) in enumerate(items)]
         data, shapes = [part[0] for part in parts], _folded([part[1] for part in parts])
         if kind == "list" and not any(shapes):
             return data, PLAIN

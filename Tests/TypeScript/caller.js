@@ -1,13 +1,24 @@
 // As python_caller.py.
 
+const { randomBytes } = require("node:crypto");
 const { createInterface } = require("node:readline");
-const { App, CallError, UsageError } = require("raftoral");
+const { App, CallError, IdInUse, UsageError } = require("raftoral");
+const { sealing } = require("./sealing");
 
-async function act(fn, { action, id, options, after, sizes }) {
+const salted = {
+  ...sealing,
+  encode: async (payloads) =>
+    (await sealing.encode(payloads)).map(({ metadata, data }) => ({ metadata: { ...metadata, salt: randomBytes(8) }, data })),
+};
+
+async function act(fn, { action, id, options, after, sizes, arguments: args = [], message = [] }) {
   const handle = fn.handle(id);
-  if (action === "start") return (await fn.options({ id, ...options }).start()).id;
+  if (action === "start") return (await fn.options({ id, ...options }).start(...args)).id;
   if (action === "start unnamed") return (await fn.start()).id;
   if (action === "update") return handle.update("add");
+  const [name, value, messageId] = message;
+  if (action === "signal once") return handle.signal(name, value, { id: messageId ?? undefined });
+  if (action === "update once") return handle.update(name, [value], { id: messageId ?? undefined });
   if (action === "stream") {
     const chunks = [];
     for await (const chunk of handle.stream({ after })) chunks.push(chunk);
@@ -17,17 +28,26 @@ async function act(fn, { action, id, options, after, sizes }) {
   else return handle[action]?.();
 }
 
+function declare(app, { id, name, queue, method, remote, schedule }) {
+  if (remote) return method ? app.remoteObject("Wallet", { queue }).remoteMethod(method).of(id) : app.remote(name, { queue });
+  if (!method) return app.function(name, async () => {}, { schedule });
+  const wallets = app.object("Wallet", () => []);
+  return wallets.method(method, async () => {}).of(id);
+}
+
 async function obey(order) {
   const app = new App(order.queue, order.app);
-  const fn = app.function(order.name, async () => {}, { schedule: order.schedule });
+  const fn = declare(app, order);
   const { timeout = 60, tls_ca: tlsCa, tls_server_name: tlsServerName, token } = order.connection ?? {};
   const options = { timeout: timeout * 1_000, tlsCa, tlsServerName, token, transport: order.library ? "node:http2" : "builtin" };
+  Object.assign(options, { codec: order.sealed ? salted : undefined, store: order.store });
   let connection;
   try {
     connection = await app[order.action === "serve" ? "serve" : "connect"](order.address, options);
     if (order.disposed) await connection[Symbol.asyncDispose]();
-    return await act(order.remote ? app.remote(order.name, { queue: order.queue }) : fn, order);
+    return await act(fn, order);
   } catch (error) {
+    if (error instanceof IdInUse) return `IdInUse ${error.id}: ${error.message}`;
     if (error instanceof CallError || error instanceof UsageError) return error.message;
     throw error;
   } finally {

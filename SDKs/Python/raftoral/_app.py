@@ -61,9 +61,9 @@ class Function(Declaration, Generic[P, R_co]):
         return changed
 
     async def start(self, /, *args: P.args, **kwargs: P.kwargs) -> Handle[R_co]:
-        """Starts a run and returns its handle once it is stored. If the id exists, returns that run and ignores the arguments.
+        """Starts a run and returns its handle once it is stored. A repetition with the same id returns the first run.
 
-        Raises `UsageError` if the id belongs to a run of another function.
+        Raises `IdInUse` if the id stands for another function or input.
         """
         return await start(self._app._connected(), self, pack_input(self, args, kwargs))
 

@@ -86,7 +86,7 @@ export class App {
     this.isStrict = Boolean(options.strict ?? true);
     checkChoice(options.onMaxAttempts);
     this.onMaxAttempts = options.onMaxAttempts ?? "pause";
-    this.clients = new Clients(queue, this.isStrict);
+    this.clients = new Clients(queue);
     this.limits = new Limits(queue);
     this.build = options.build;
     this.hasDefaultLease = options.lease === undefined;
@@ -226,7 +226,7 @@ export class App {
   /** @internal */
   async open(client: Client, worker?: Worker, isLazy = false): Promise<Connection> {
     if (client.settings.store && this.hasDefaultLease) this.lease = STORE_LEASE_MILLISECONDS;
-    const add = this.clients.announce(client);
+    const add = (): void => this.clients.add(client);
     this.opened.set(client, worker);
     const disconnect = (): void => {
       this.opened.delete(client);

@@ -140,8 +140,8 @@ export interface DurableFunction<A extends unknown[], R> {
   /** Returns the function with options for `start` or `Context.child`: `buy.options({ id: "order-7" }).start(order)`. */
   options<T>(options: StartOptions<T>): DurableFunction<A, R>;
   /**
-   * Starts a run and returns its handle once it is stored. If the id exists, returns that run and ignores the arguments.
-   * Throws `UsageError` if the id belongs to a run of another function.
+   * Starts a run and returns its handle once it is stored. A repetition with the same id returns the first run.
+   * Throws `IdInUse` if the id stands for another function or input.
    */
   start(...args: A): Promise<Handle<R>>;
   /** Returns a handle for the run with this id, which any process may have started. Does not check that it exists. */
@@ -211,7 +211,8 @@ export interface BoundMethod<A extends unknown[], R> {
   /** Starts a call, and waits for its result. Throws `RunFailed` if it ends without one. */
   call(...args: A): Promise<R>;
   /**
-   * Returns the handle of a call once it is stored. If the id exists, returns that call and ignores the arguments.
+   * Returns the handle of a call once it is stored. A repetition with the same id returns the first call.
+   * Throws `IdInUse` if the id stands for another method or input.
    * Throws `CallError` with `RESOURCE_EXHAUSTED` if the key's backlog is full.
    */
   start(...args: A): Promise<Handle<R>>;
@@ -248,10 +249,14 @@ export interface Handle<R> {
   completeStep(pause: string, result: unknown): Promise<void>;
   /** Like `retryStep`, but the function gets the step's last failure as `StepFailed`, and a saga compensates. */
   failStep(pause: string, options?: { evenIfActed?: boolean }): Promise<void>;
-  signal<S extends Signal<unknown> | string>(signal: S, ...value: SignalValue<S>): Promise<void>;
+  /** Returns once the signal is stored. It acts once for each `id`. Throws `IdInUse` if that stands for another name or value. */
+  signal<S extends Signal<unknown> | string>(
+    signal: S,
+    ...rest: SignalValue<S> | [value: SignalValue<S>[0], options: { id?: string }]
+  ): Promise<void>;
   /** Throws `CallError` with `FAILED_PRECONDITION` while the run is paused. */
   query<T = unknown>(name: string, args?: unknown[]): Promise<T>;
-  /** Runs the handler once for each `id`. Throws `RunFailed` if that rejects the update or fails. */
+  /** Runs the handler once for each `id`. Throws `RunFailed` if that rejects the update or fails, and `IdInUse` like `signal`. */
   update<T = unknown>(name: string, args?: unknown[], options?: { id?: string; signal?: AbortSignal }): Promise<T>;
   /** Requests cancellation. This throws `Cancelled` in the function, which can then compensate. */
   cancel(): Promise<void>;

@@ -20,8 +20,9 @@ class Caller:
     def __call__(self, address, action, id="order", **fields):
         """Returns the result of the action, or the text of its error.
 
-        The action is `connect`, `serve`, `start`, `start unnamed`, or a method of a handle. The function has a `name`, a `queue` and a
-        `schedule`, or is `remote`. `app`, `connection` and `options` have options.
+        The action is `connect`, `serve`, `start`, `start unnamed`, or a method of a handle. `signal once` and `update once` send a
+        `message` of a name, a value and an id. The function has a `name`, a `queue` and a `schedule`, or is `remote`, or is a `method`
+        of the wallet with the key `id`. `app`, `connection` and `options` have options. `sealed` and `store` change `arguments`.
         """
         if not self.process:
             self.process = subprocess.Popen(command_of(self.language, "caller"), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)

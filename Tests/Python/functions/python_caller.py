@@ -3,23 +3,34 @@
 import asyncio
 import dataclasses
 import json
+import os
 import sys
 
 import raftoral
 
+from functions.sealing import Sealing
 
-async def body(ctx):
+
+class Salted(Sealing):
+    async def encode(self, payloads):
+        return [type(one)(metadata={**one.metadata, "salt": os.urandom(8)}, data=one.data) for one in await super().encode(payloads)]
+
+
+async def body(ctx, *arguments):
     pass
 
 
 async def act(function, order):
     action, handle = order["action"], function.handle(order["id"])
     if action == "start":
-        return (await function.options(id=order["id"], **order.get("options", {})).start()).id
+        return (await function.options(id=order["id"], **order.get("options", {})).start(*order.get("arguments", ()))).id
     if action == "start unnamed":
         return (await function.start()).id
     if action == "update":
         return await handle.update("add")
+    if action in ("signal once", "update once"):
+        name, value, id = order["message"]
+        return await getattr(handle, action.split()[0])(name, value, id=id)
     if action == "stream":
         return [dataclasses.asdict(chunk) async for chunk in handle.stream(after=order["after"])]
     if action == "signal":
@@ -29,13 +40,25 @@ async def act(function, order):
     return None
 
 
+def declare(app, order):
+    name, queue, method = order["name"], order["queue"], order.get("method")
+    if order.get("remote"):
+        return app.remote_object("Wallet", queue=queue).remote_method(method).of(order["id"]) if method else app.remote(name, queue=queue)
+    if method:
+        return app.object("Wallet", list).method(name=method)(body).of(order["id"])
+    return app.function(name=name, schedule=order.get("schedule"))(body)
+
+
 async def obey(order):
     app = raftoral.App(order["queue"], **order.get("app", {}))
-    function = app.function(name=order["name"], schedule=order.get("schedule"))(body)
+    function = declare(app, order)
     connection = order.get("connection", {}) | ({"transport": "grpcio"} if order.get("library") else {})
+    connection |= {"codec": Salted() if order.get("sealed") else None, "store": order.get("store")}
     try:
         async with (app.serve if order["action"] == "serve" else app.connect)(order["address"], **connection):
-            return await act(app.remote(order["name"], queue=order["queue"]) if order.get("remote") else function, order)
+            return await act(function, order)
+    except raftoral.IdInUse as error:
+        return f"IdInUse {error.id}: {error}"
     except (raftoral.CallError, raftoral.UsageError) as error:
         return str(error)
 

@@ -11,7 +11,7 @@ from support.grpc_proxy import Proxy
 from support.temporal_player import command
 
 # ruff: noqa: F811
-STRICT, HEADER = {"strict": True}, "raftoral-format-2"
+LENIENT = {"strict": False}
 SIGNAL = {"signal": ["go", 1]}
 DONE = command("complete_workflow_execution", result={"payloads": [{"metadata": {"encoding": b"json/plain"}, "data": b"7"}]})
 
@@ -26,8 +26,9 @@ def test_the_id_of_another_function_is_refused(caller, address, player, options,
     assert caller(address, "start", player.name, options=options) == player.name
     player.complete(player.task(), DONE)
     assert "belongs to a run of 'Order'" in caller(address, "start", player.name, options=options, **other)
-    assert "belongs to a run of 'Order'" in caller(address, "result", player.name, app=STRICT, **other)
-    assert caller(address, "result", player.name, app=STRICT) == caller(address, "result", player.name, **other) == 7
+    for app in {}, LENIENT:
+        assert "belongs to a run of 'Order'" in caller(address, "result", player.name, app=app, **other)
+        assert caller(address, "result", player.name, app=app) == 7
     assert caller(address, "start", player.name, options=options | {"reuse": True}, **other) == player.name
 
 
@@ -71,7 +72,7 @@ def test_a_wait_outlasts_a_proxy_that_ends_it_unless_the_cluster_is_down(caller,
         if call.method == "GetWorkflowExecutionHistory" and (is_down or proxy.methods.count(call.method) <= 3):
             time.sleep(1)
             call.fail(grpc.StatusCode.UNAVAILABLE)
-        if call.method == "DescribeWorkflowExecution" and is_down:
+        if call.method == "DescribeWorkflowExecution" and is_down and "GetWorkflowExecutionHistory" in proxy.methods:
             call.fail(grpc.StatusCode.UNAVAILABLE)
 
     player.run(DONE)
@@ -80,28 +81,32 @@ def test_a_wait_outlasts_a_proxy_that_ends_it_unless_the_cluster_is_down(caller,
     assert seen.startswith("UNAVAILABLE") if is_down else seen == 7
 
 
-@pytest.mark.parametrize(
-    ("fields", "is_marked"),
-    [
-        ({}, True), ({"options": SIGNAL}, True), ({"app": STRICT}, True),
-        ({"remote": True}, False), ({"app": STRICT, "remote": True}, False),
-    ],
-)  # fmt: skip
+@pytest.mark.parametrize(("fields", "is_marked"), [({}, True), ({"options": SIGNAL}, True), ({"app": LENIENT}, True), ({"remote": True}, False)])
 def test_a_start_names_the_history_format_unless_another_sdk_may_serve_it(caller, address, player, fields, is_marked):
     assert caller(address, "start", player.name, **fields) == player.name
-    assert (HEADER in player.history().history.events[0].workflow_execution_started_event_attributes.header.fields) == is_marked
+    assert ("raftoral-format-3" in player.history().history.events[0].workflow_execution_started_event_attributes.header.fields) == is_marked
 
 
 @needs_raftoral
-def test_a_declared_schedule_names_the_history_format(caller, address, player):
-    for app in {}, STRICT:
-        assert caller(address, "serve", player.name, app=app, schedule="0 0 1 JAN * 2099") is None
-        action = player.call("DescribeSchedule", schedule_id=f"{player.name}/Order").schedule.action
-        assert HEADER in action.start_workflow.header.fields
+def test_a_declared_schedule_suits_release_0_6_and_keeps_what_an_operator_has_changed_there(caller, address, player):
+    def described():
+        return player.call("DescribeSchedule", schedule_id=f"{player.name}/Order").schedule
+
+    assert caller(address, "serve", player.name, schedule="0 0 1 JAN * 2099") is None
+    start = (schedule := described()).action.start_workflow
+    assert list(start.header.fields) == ["raftoral-format-2"]
+    start.memo.fields["schedule"].data, start.workflow_id = b'"0 0 1 JAN * 2099 (strict)"', "changed"
+    player.call("UpdateSchedule", schedule_id=f"{player.name}/Order", schedule=schedule, request_id=player.name)
+    for app, year, is_kept in ({}, 2099, True), (LENIENT, 2099, True), ({}, 2098, False):
+        assert caller(address, "serve", player.name, app=app, schedule=f"0 0 1 JAN * {year}") is None
+        assert (described().action.start_workflow.workflow_id == "changed") == is_kept
 
 
 @needs_raftoral
-def test_a_strict_app_refuses_six_fields_that_may_begin_with_the_second(caller, address, player):
-    assert "write '0 0 9 * * * *'" in caller(address, "serve", player.name, app=STRICT, schedule="CRON_TZ=UTC 0 0 9 * * * # daily")
-    assert caller(address, "serve", player.name, app=STRICT, schedule="CRON_TZ=UTC 0 9 * * * # daily") is None
-    assert caller(address, "serve", player.name, schedule="0 0 9 * * *") is None
+@pytest.mark.parametrize("app", [{}, LENIENT], ids=["strict", "lenient"])
+def test_cron_expressions_that_other_programs_read_otherwise_are_refused(caller, address, player, app):
+    remedies = {"0 0 9 * * *": "0 0 9 * * * *", "0 9 1 * MON": "0 0 9 1 * MON *", "0 9 */2 * 1 2099": "0 0 9 */2 * 1 2099"}
+    for line, remedy in remedies.items():
+        assert f"write '{remedy}'" in caller(address, "serve", player.name, app=app, schedule=f"CRON_TZ=UTC {line} # daily")
+    for line in *remedies.values(), "0 9 1 * *", "0 9 * * MON", "@daily":
+        assert caller(address, "serve", player.name, app=app, schedule=f"CRON_TZ=UTC {line} # daily") is None

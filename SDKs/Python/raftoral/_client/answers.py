@@ -62,7 +62,5 @@ class Pause:
             if event.activity_task_scheduled_event_attributes.activity_id == self.step_id:
                 scheduled_id = event.event_id
             elif (end := event.activity_task_completed_event_attributes).scheduled_event_id == scheduled_id:
-                await self.client.channel.decode(end.result)
-                await self.client.channel.transfers.resolve(end.result, self.client.settings.timeout)
-                return end.result
+                return await self.client.decoded(end.result)
         return None

@@ -192,8 +192,8 @@ class BlockingHandle(Generic[R]):
     def fail_step(self, pause: str, *, even_if_acted: bool = False) -> None:
         self._client._thread.run(self._handle.fail_step(pause, even_if_acted=even_if_acted))
 
-    def signal(self, name: str, value: object = None) -> None:
-        self._client._thread.run(self._handle.signal(name, value))
+    def signal(self, name: str, value: object = None, *, id: str | None = None) -> None:
+        self._client._thread.run(self._handle.signal(name, value, id=id))
 
     def cancel(self) -> None:
         self._client._thread.run(self._handle.cancel())

@@ -15,7 +15,6 @@ from .._wire import values
 from .._wire.channel import PASSING_CODES, Channel
 from .._wire.link import RARE_PING_SECONDS
 from .._wire.pool import Method, Request, Response
-from .._wire.readers import offload_readable
 from .._wire.references import OBJECT_BYTE_COUNT_MAX
 from .._wire.settings import Settings
 from .._wire.worker_limits import WorkerLimits
@@ -152,20 +151,30 @@ class Client:
         elif not self.settings.codec:
             values.check_size(message, what, self.limits.payload_bytes)
 
-    async def call(self, method: Method[Request, Response], request: Request, is_wait: bool = False) -> Response:
-        """One call in the client's namespace, through the codec. It leaves `request` as it is."""
+    async def encoded(self, request: Request) -> Request:
+        """The request in the client's namespace, through the store and the codec. It leaves `request` as it is."""
         self.check_caller()
         if not self.is_ready:
             await self.ready()
+        if not (self.settings.codec or self.settings.store or not getattr(request, "namespace", "")):
+            return request
+        names: dict[str, Any] = {"namespace": self.settings.namespace}
+        (whole := type(request)(**names)).MergeFrom(request)
+        return await self.channel.encode(whole)
+
+    async def decoded(self, stored: pb.Payloads) -> pb.Payloads:
+        """Passes values of `stored_events` through the codec and the store, in place."""
+        await self.channel.transfers.resolve(await self.channel.decode(stored), self.settings.timeout)
+        return stored
+
+    async def call(self, method: Method[Request, Response], request: Request) -> Response:
+        return await self._send(method, await self.encoded(request), is_wait=False)
+
+    async def _send(self, method: Method[Request, Response], request: Request, is_wait: bool) -> Response:
         if not self.is_raftoral and self.channel.loop.time() >= self.relearn_at:
             self.relearn_at = float("inf")
             self.channel.spawn(self.learn_limits())
-        whole = request
-        if self.settings.codec or self.settings.store or not getattr(request, "namespace", ""):
-            names: dict[str, Any] = {"namespace": self.settings.namespace}
-            (whole := method.request(**names)).MergeFrom(request)
-            await self.channel.encode(whole)
-        answer = await self.channel.exchange(method, whole, WAIT_SECONDS if is_wait else 15, None, is_wait)
+        answer = await self.channel.exchange(method, request, WAIT_SECONDS if is_wait else 15, None, is_wait)
         if self.settings.codec:
             await self.channel.decode(answer)
         if self.channel.has_seen_reference:
@@ -183,18 +192,14 @@ class Client:
         return await self.call(pb.DescribeWorkflowExecution, pb.DescribeWorkflowExecutionRequest(execution=execution))
 
     async def hold(self, method: Method[Request, Response], request: Request, execution: pb.WorkflowExecution) -> Response:
-        """A call that the server holds until something happens in the run."""
-        if self.channel.transfers.is_large(request):
-            # All repetitions of the call share one upload.
-            self.check_caller()
-            await offload_readable(self.channel, request, self.settings.timeout)
+        """A call that the server holds until something happens in the run. `request` is `encoded`, so each try has the same bytes."""
         was_ended = False
         while True:
             try:
                 # A proxy ends a long wait as it reports a dead cluster. A call that does not wait tells them apart.
                 if was_ended:
                     await self.describe(execution.workflow_id, execution.run_id)
-                return await self.call(method, request, is_wait=True)
+                return await self._send(method, request, is_wait=True)
             except CallError as error:
                 if error.code != "DEADLINE_EXCEEDED":
                     error._is_in_doubt |= was_ended
@@ -206,7 +211,7 @@ class Client:
         method = pb.GetWorkflowExecutionHistory
         while True:
             request = pb.GetWorkflowExecutionHistoryRequest(execution=execution, next_page_token=token, **fields)
-            page = await (self.hold(method, request, execution) if request.wait_new_event else self.call(method, request))
+            page = await (self.hold(method, await self.encoded(request), execution) if request.wait_new_event else self.call(method, request))
             yield page.history
             if not (token := page.next_page_token):
                 return

@@ -4,7 +4,7 @@ import inspect
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Protocol, TypedDict
 
-from .._errors import UsageError
+from .._errors import IdInUse, UsageError
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.attributes import Attributes
@@ -30,6 +30,7 @@ class StartOptions(TypedDict, total=False):
     priority: int
     fairness_key: str
     signal: tuple[str, object]
+    signal_id: str
     attributes: Attributes
 
 
@@ -98,7 +99,7 @@ def check_key(function: Target, key: KeyFunction) -> None:
             raise UsageError(f"the key of {function.name} gets all its arguments but ctx: write key=lambda {names}: ...") from None
 
 
-async def check_owner(client: Client, function: Target, run: pb.WorkflowExecutionInfo, remedy: str) -> None:
+async def check_owner(client: Client, function: Target, run: pb.WorkflowExecutionInfo, remedy: str, is_start: bool = False) -> None:
     """Refuses the run of another function. A Temporal workflow may continue as another, so its first run counts, too."""
     wanted, workflow_id = (function.name, function._queue), run.execution.workflow_id
     # The id of a call belongs to its key, whichever queue has served it.
@@ -106,7 +107,8 @@ async def check_owner(client: Client, function: Target, run: pb.WorkflowExecutio
         return
     first = await find_run(client, workflow_id, run.first_run_id)
     if not first or (first.type.name, first.task_queue) != wanted:
-        raise UsageError(
+        message = (
             f"the id {workflow_id!r} belongs to a run of '{run.type.name}' in the queue '{run.task_queue}', "
             f"and not of '{function.name}' in '{function._queue}': {remedy}"
         )
+        raise IdInUse(message, workflow_id) if is_start else UsageError(message)

@@ -7,14 +7,18 @@ from typing import Any, Generic, TypeVar, cast
 
 from .._errors import CallError, RunFailed, UsageError
 from .._wire import schema as pb
+from .._wire import values
 from .._wire.failures import ending, error_of
 from .._wire.messages import random_uuid
+from .._wire.names import CHOSEN_ID_HEADER
+from .._wire.object_ids import ID_BYTE_COUNT_MAX, check_text
 from .._wire.rules import UNKNOWN
 from .answers import Pause
 from .client import Client
 from .descriptions import RunDescription, describe
 from .functions import Target, check_owner, rules_of
 from .lists import Status, info_of, status_of
+from .repeats import check_repetition, other_method
 from .runs import last_event
 from .streams import Chunk, read_stream
 from .writes import CHECK_FIRST, REPEAT, Write
@@ -36,6 +40,13 @@ def client_of(function: Target, own: Client | None, kind: str, id: str) -> Clien
     if own and own.settings.namespace != client.settings.namespace:
         raise UsageError(f"the {kind} {id!r} is in the namespace '{own.settings.namespace}': connect the app to that one")
     return client
+
+
+def chosen_id(id: str, header: pb.Header, what: str) -> str:
+    """Checks the id of a signal or an update. The header makes the node remember it, and compare what it stands for."""
+    check_text(id, f"the id of {what}", ID_BYTE_COUNT_MAX)
+    values.put(None, header.fields[CHOSEN_ID_HEADER])
+    return id
 
 
 class Handle(Generic[R_co]):
@@ -69,6 +80,8 @@ class Handle(Generic[R_co]):
         run_id = self._run_id
         if not run_id:
             await check_owner(self._client, self._function, info := await self._info(), _OWNER_REMEDY)
+            if self._function._callee and (method := await other_method(self._client, self._function._callee, info)):
+                raise UsageError(f"the id {self.id!r} belongs to a call of the method {method!r:.130}: call handle() on that method instead")
             run_id = info.execution.run_id
         last = await last_event(self._client, self.id, run_id)
         if last.event_type == pb.EVENT_TYPE_WORKFLOW_EXECUTION_COMPLETED:
@@ -119,15 +132,21 @@ class Handle(Generic[R_co]):
         """Like `retry_step`, but the function gets the step's last failure as `StepFailed`, and a saga compensates."""
         await (await self._pause(pause)).retry_or_fail("fail", even_if_acted)
 
-    async def signal(self, name: str, value: object = None) -> None:
-        """Sends a signal, and returns once it is stored. The run buffers it until `Context.receive` takes it."""
-        request = pb.SignalWorkflowExecutionRequest(signal_name=name, request_id=random_uuid())
+    async def signal(self, name: str, value: object = None, *, id: str | None = None) -> None:
+        """Sends a signal, and returns once it is stored. The run buffers it until `Context.receive` takes it.
+
+        It acts once for each `id`. Raises `IdInUse` if the id stands for another name or value.
+        """
+        client, request = self._client, pb.SignalWorkflowExecutionRequest(signal_name=name)
+        request.request_id = random_uuid() if id is None else chosen_id(id, request.header, f"the signal {name}")
         self._rules.put(value, request.input.payloads.add(), UNKNOWN, f"the signal {name}")
-        client = self._client
         request.workflow_execution.workflow_id = self.id
         request.namespace, request.identity = client.settings.namespace, client.identity
-        with Write(f"the signal '{name}' to", self.id, CHECK_FIRST):
-            await client.call(pb.SignalWorkflowExecution, request)
+        with Write(f"the signal '{name}' to", self.id, CHECK_FIRST if id is None else REPEAT):
+            try:
+                await client.call(pb.SignalWorkflowExecution, request)
+            except CallError as error:
+                await check_repetition(client, self._function, self.id, request.request_id, name, request.input, error)
 
     async def cancel(self) -> None:
         """Requests cancellation. This raises `CancelledError` in the function, which can then compensate."""
@@ -171,23 +190,29 @@ class Handle(Generic[R_co]):
         return self._rules.unpack(answer.query_result, type, f"the answer to the query {name}")
 
     async def update(self, name: str, *args: object, type: Any = Any, id: str | None = None) -> Any:
-        """Runs the handler of `Context.on_update`, once for each `id`. Raises `RunFailed` if that rejects it or fails."""
-        client, execution = self._client, pb.WorkflowExecution(workflow_id=self.id)
+        """Runs the handler of `Context.on_update`, once for each `id`. Raises `RunFailed` if that rejects it or fails.
+
+        Raises `IdInUse` if the id stands for another name or other arguments.
+        """
+        client, execution, what = self._client, pb.WorkflowExecution(workflow_id=self.id), f"the update {name}"
         policy = pb.WaitPolicy(lifecycle_stage=pb.UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_COMPLETED)
-        update = pb.Request(
-            meta={"update_id": id or str(uuid.uuid4()), "identity": client.identity},
-            input={"name": name, "args": self._rules.pack_all(args, f"the update {name}")},
-        )
-        request = pb.UpdateWorkflowExecutionRequest(workflow_execution=execution, request=update, wait_policy=policy)
-        answer: pb.UpdateWorkflowExecutionResponse | pb.PollWorkflowExecutionUpdateResponse | None = None
-        with Write(f"the update '{name}' of", self.id, f"{REPEAT} with '{update.meta.update_id}' as its `id`") as write:
-            while answer is None or not answer.HasField("outcome"):
-                if answer is None or answer.stage < pb.UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_ACCEPTED:
+        update = pb.Request(meta={"identity": client.identity}, input={"name": name, "args": self._rules.pack_all(args, what)})
+        id = update.meta.update_id = chosen_id(id, update.input.header, what) if id else random_uuid()
+        request = await client.encoded(pb.UpdateWorkflowExecutionRequest(workflow_execution=execution, request=update, wait_policy=policy))
+        accepted = pb.UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_ACCEPTED
+        answer: pb.UpdateWorkflowExecutionResponse | pb.PollWorkflowExecutionUpdateResponse = pb.UpdateWorkflowExecutionResponse()
+        with Write(f"the update '{name}' of", self.id, f"{REPEAT} with '{id}' as its `id`") as write:
+            try:
+                while not answer.HasField("outcome") and answer.stage < accepted:
                     answer = await client.hold(pb.UpdateWorkflowExecution, request, execution)
                     write.is_answered = True
-                else:
-                    poll = pb.PollWorkflowExecutionUpdateRequest(update_ref=answer.update_ref, wait_policy=policy)
-                    answer = await client.hold(pb.PollWorkflowExecutionUpdate, poll, execution)
+                first = answer.update_ref
+            except CallError as error:
+                execution.run_id = await check_repetition(client, self._function, self.id, id, name, update.input.args, error)
+                first, write.is_answered = pb.UpdateRef(workflow_execution=execution, update_id=id), True
+            while not answer.HasField("outcome"):
+                poll = await client.encoded(pb.PollWorkflowExecutionUpdateRequest(update_ref=first, wait_policy=policy))
+                answer = await client.hold(pb.PollWorkflowExecutionUpdate, poll, execution)
         if answer.outcome.HasField("failure"):
             raise error_of(RunFailed, f"the update {name}", answer.outcome.failure, self._rules)
         return self._rules.unpack(answer.outcome.success, type, f"the answer to the update {name}")

@@ -80,9 +80,10 @@ class BoundMethod(Declaration, Generic[P, R_co]):
         return changed
 
     async def start(self, /, *args: P.args, **kwargs: P.kwargs) -> Handle[R_co]:
-        """Returns the handle of the call once it is stored. If the id exists, returns that call and ignores the arguments.
+        """Returns the handle of the call once it is stored. A repetition with the same id returns the first call.
 
-        Raises `CallError` with `RESOURCE_EXHAUSTED` if the backlog of the key is full.
+        Raises `IdInUse` if the id stands for another method or input, and `CallError` with `RESOURCE_EXHAUSTED` if the key's
+        backlog is full.
         """
         return await start(self._app._connected(), self, pack_input(self, args, kwargs))
 

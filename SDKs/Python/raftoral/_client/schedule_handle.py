@@ -13,7 +13,7 @@ from .._wire.messages import duration
 from .client import Client
 from .functions import Target, is_own
 from .handle import client_of
-from .schedules import ambiguity_of, spec_of
+from .schedules import check_cron, spec_of
 from .starts import Input
 from .writes import REPEAT, Write
 
@@ -37,7 +37,7 @@ async def _describe(client: Client, function: Target, id: str) -> pb.DescribeSch
 
 
 def _check(function: Target, id: str, when: str | timedelta) -> None:
-    if unfit := function._options.keys() & {"id", "reuse", "delay", "signal"}:
+    if unfit := function._options.keys() & {"id", "reuse", "delay", "signal", "signal_id"}:
         raise UsageError(f"the schedule {id!r} cannot have the option {min(unfit)}, which is for a single start: leave it out")
     if id == f"{function._queue}/{function.name}":
         raise UsageError(f"the id {id!r} is reserved for the schedule that the function declares: choose another one")
@@ -46,8 +46,7 @@ def _check(function: Target, id: str, when: str | timedelta) -> None:
             f"the argument `when` of the schedule {id!r} is {when!r:.100}: "
             "pass a cron expression, or an interval such as timedelta(hours=1)"
         )
-    if ambiguity := ambiguity_of(function, str(when)):
-        raise UsageError(ambiguity)
+    check_cron(function, when)
 
 
 async def set_schedule(client: Client, function: Target, id: str, when: str | timedelta, given: Input) -> "ScheduleHandle":

@@ -19,15 +19,20 @@ _RETRY_SECONDS = 1
 _ROLE_REMEDY = "serve the app once with the role application or operator"
 
 
-def ambiguity_of(function: Target, line: str) -> str | None:
-    """Many libraries begin 6 fields with the second. The server ends them with the year, so only a named year is clear."""
-    fields = [word for word in line.partition("#")[0].split() if "=" not in word]
-    if len(fields) != 6 or re.search(r"\d{4}", fields[5]):
-        return None
-    return (
-        f"the schedule '{line}' of {function.name} has 6 fields, which begin with the minute and end with the year: "
-        f"write '{' '.join(fields)} *' if the first field means seconds, or else '{' '.join(fields[:5])}'"
-    )
+def check_cron(function: Target, when: str | timedelta) -> None:
+    """Refuses the two forms that the server reads unlike other programs. 7 fields are only the server's, so they are clear."""
+    fields = [word for word in str(when).partition("#")[0].split() if "=" not in word]
+    subject = f"the schedule '{when}' of {function.name}"
+    if len(fields) == 6 and not re.search(r"\d{4}", fields[5]):
+        raise UsageError(
+            f"{subject} has 6 fields, which begin with the minute and end with the year: "
+            f"write '{' '.join(fields)} *' if the first field means seconds, or else '{' '.join(fields[:5])}'"
+        )
+    if len(fields) in (5, 6) and not {fields[2], fields[4]} & {"*", "?"}:
+        raise UsageError(
+            f"{subject} names days of the month and of the week. Cron fires if either matches, but this server only if both do: "
+            f"write '0 {' '.join([*fields, '*'][:6])}' for both, or make two schedules"
+        )
 
 
 def spec_of(when: str | timedelta) -> dict[str, object]:
@@ -35,7 +40,8 @@ def spec_of(when: str | timedelta) -> dict[str, object]:
 
 
 def _is_declared(schedule: pb.Schedule, declared: pb.Payload) -> bool:
-    return schedule.action.start_workflow.memo.fields["schedule"].data == declared.data
+    """Strict apps of release 0.6 have added a word. If that counted as a change, an upgrade would undo an operator's changes."""
+    return schedule.action.start_workflow.memo.fields["schedule"].data.replace(b' (strict)"', b'"') == declared.data
 
 
 async def _describe(client: Client, schedule_id: str) -> pb.DescribeScheduleResponse:
@@ -58,9 +64,7 @@ async def _declare(client: Client, function: Target, when: str | timedelta) -> N
     """An operator's changes stay until the declaration changes, and a pause stays even then."""
     app, schedule_id = function._app, f"{function._app.queue}/{function.name}"
     key = function._key_of((), {})
-    text = str(when) if key is None else f"{when} for {key}"
-    # Stored schedules have this text. With another, the declaration would count as changed, and undo an operator's changes.
-    declared = values.pack(f"{text} (strict)" if app._is_strict else text).payloads[0]
+    declared = values.pack(str(when) if key is None else f"{when} for {key}").payloads[0]
     action = pb.NewWorkflowExecutionInfo(
         workflow_id=schedule_id, workflow_task_timeout=duration(app._lease), memo={"fields": {"schedule": declared}},
         **function._start_fields(key),
@@ -95,10 +99,7 @@ class Declarations:
 
     def __init__(self, client: Client, schedules: list[tuple[Target, str | timedelta]]) -> None:
         for function, when in schedules:
-            if ambiguity := ambiguity_of(function, str(when)):
-                if function._app._is_strict:
-                    raise UsageError(ambiguity)
-                log.warning("%s", ambiguity)
+            check_cron(function, when)
         self.client, self.is_detached = client, False
         self.refusal: Exception | None = None
         self.tasks = {function.name: client.channel.spawn(self.declare(function, when)) for function, when in schedules}

@@ -5,19 +5,20 @@ import os
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from .._errors import CallError
+from .._errors import CallError, UsageError
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import TRACE_HEADER
 from .._wire.formats import FORMAT_HEADER
 from .._wire.messages import duration, random_uuid
+from .._wire.names import ID_IN_USE_REASON, METHOD_HEADER, SEED_HEADER
 from .client import Client
 from .functions import Target, check_owner, is_own, rules_of
-from .handle import Handle
+from .handle import Handle, chosen_id
+from .repeats import ID_REMEDY, check_repetition, join
 from .runs import find_run
-from .writes import CHECK_FIRST, REPEAT_WITH_ID, Write
+from .writes import CHECK_FIRST, REPEAT, REPEAT_WITH_ID, Write
 
-_ID_REMEDY = "choose another id, such as one that begins with the function's name"
 _Request = pb.StartWorkflowExecutionRequest | pb.SignalWithStartWorkflowExecutionRequest
 
 
@@ -27,13 +28,18 @@ class Input(NamedTuple):
 
 
 def pack_input(function: Target, args: Sequence[object], kwargs: dict[str, Any]) -> Input:
-    arguments = rules_of(function).pack_arguments(function._parameters, args, kwargs, f"the input of {function.name}")
+    arguments = rules_of(function).sorting.pack_arguments(function._parameters, args, kwargs, f"the input of {function.name}")
     return Input(function._callee.input(arguments) if function._callee else arguments, function._key_of(args, kwargs))
 
 
 def _write_header(client: Client, function: Target, request: _Request) -> None:
+    options = function._options
     if is_own(function):
         values.put(None, request.header.fields[FORMAT_HEADER])
+    if function._callee:
+        values.put(function._callee.method, request.header.fields[METHOD_HEADER])
+    elif "id" in options and not options.get("reuse") and "signal" not in options:
+        values.put(None, request.header.fields[SEED_HEADER])
     if client.settings.is_tracing:
         from opentelemetry import propagate
 
@@ -55,6 +61,8 @@ def _constant_fields(kind: Callable[..., _Request], namespace: str, identity: st
 
 def _request(client: Client, function: Target, packed: Input) -> _Request:
     options = function._options
+    if "signal_id" in options and not ("signal" in options and "id" in options):
+        raise UsageError(f"the option signal_id of {function.name} names one signal to one run: also give the options signal and id")
     kind = pb.SignalWithStartWorkflowExecutionRequest if "signal" in options else pb.StartWorkflowExecutionRequest
     fields = function._optional_fields(packed.key)
     if "delay" in options:
@@ -93,7 +101,8 @@ async def start(client: Client, function: Target, packed: Input) -> Handle[Any]:
             if error.code != "ALREADY_EXISTS":
                 raise
             write.is_answered = True
-            return await _join(client, function, request.workflow_id, "", _ID_REMEDY)
+            run_id = await join(client, function, request.workflow_id, "", packed.arguments, error.reason == ID_IN_USE_REASON)
+            return Handle(function, request.workflow_id, client, run_id)
         write.is_answered = True
         handle: Handle[Any] = Handle(function, request.workflow_id, client, answer.run_id)
         if worker and answer.HasField("eager_workflow_task"):
@@ -102,14 +111,8 @@ async def start(client: Client, function: Target, packed: Input) -> Handle[Any]:
             if function._callee and client.settings.codec:
                 handle._shortcut = None
         elif not answer.started and "id" in options:
-            return await _join(client, function, request.workflow_id, answer.run_id, _ID_REMEDY)
+            await join(client, function, request.workflow_id, answer.run_id, packed.arguments, is_refused=False)
         return handle
-
-
-async def _join(client: Client, function: Target, workflow_id: str, run_id: str, remedy: str) -> Handle[Any]:
-    if run := await find_run(client, workflow_id, run_id):
-        await check_owner(client, function, run, remedy)
-    return Handle(function, workflow_id, client, run.execution.run_id if run else run_id)
 
 
 async def _start_with_signal(client: Client, function: Target, request: pb.SignalWithStartWorkflowExecutionRequest) -> Handle[Any]:
@@ -117,13 +120,21 @@ async def _start_with_signal(client: Client, function: Target, request: pb.Signa
     request.signal_name, value = options["signal"]
     request.signal_input.CopyFrom(rules_of(function).pack_all([value], f"the signal {request.signal_name}"))
     _write_header(client, function, request)
+    if "signal_id" in options:
+        request.request_id = chosen_id(options["signal_id"], request.header, f"the signal {request.signal_name}")
     # The server gives the signal to whichever run has the id, so the check comes first.
-    known = await find_run(client, request.workflow_id) if "id" in options else None
+    id = request.workflow_id
+    known = await find_run(client, id) if "id" in options else None
     if known and not (options.get("reuse") and known.HasField("close_time")):
-        await check_owner(client, function, known, _ID_REMEDY)
-    with Write("the start with a signal of", request.workflow_id, CHECK_FIRST) as write:
-        answer = await client.call(pb.SignalWithStartWorkflowExecution, request)
+        await check_owner(client, function, known, ID_REMEDY, is_start=True)
+    with Write("the start with a signal of", id, REPEAT if "signal_id" in options else CHECK_FIRST) as write:
+        try:
+            answer = await client.call(pb.SignalWithStartWorkflowExecution, request)
+        except CallError as error:
+            run_id = await check_repetition(client, function, id, request.request_id, request.signal_name, request.signal_input, error)
+            return Handle(function, id, client, run_id)
         write.is_answered = True
-        if answer.started or known and known.execution.run_id == answer.run_id:
-            return Handle(function, request.workflow_id, client, answer.run_id)
-        return await _join(client, function, request.workflow_id, answer.run_id, f"{_ID_REMEDY}. That run has received the signal")
+        is_checked = answer.started or known and known.execution.run_id == answer.run_id
+        if not is_checked and (run := await find_run(client, id, answer.run_id)):
+            await check_owner(client, function, run, f"{ID_REMEDY}. That run has received the signal")
+        return Handle(function, id, client, answer.run_id)

@@ -22,11 +22,6 @@ def has_format_header(names: Iterable[str]) -> bool:
     return any(name.startswith(FORMAT_HEADER_PREFIX) for name in names)
 
 
-def reads_references(flags: Iterable[int]) -> bool:
-    """For the flags of another run, whose format may be newer than this SDK."""
-    return any(2 <= flag < _STRICT_FLAG for flag in flags)
-
-
 class Format:
     def __init__(self, number: int, is_strict: bool) -> None:
         self.flags: tuple[int, ...] = (number, _STRICT_FLAG) if is_strict else (number,)

@@ -11,8 +11,8 @@ from .names import OBJECT_PREFIX
 # In UTF-8: a key, and the name of a class or a method.
 KEY_BYTE_COUNT_MAX = 256
 NAME_BYTE_COUNT_MAX = 128
-# Servers refuse longer workflow ids.
-_WORKFLOW_ID_BYTE_COUNT_MAX = 1_000
+# Servers refuse longer ids of workflows, signals and updates.
+ID_BYTE_COUNT_MAX = 1_000
 
 
 def check_text(text: object, what: str, byte_count_max: int) -> None:
@@ -50,7 +50,7 @@ class Callee(NamedTuple):
         """Also takes a whole workflow id, because handles and error messages show that."""
         prefix = self.object_id + "/"
         own = call_id.removeprefix(prefix) if isinstance(call_id, str) else call_id
-        check_text(own, "the id of a call", _WORKFLOW_ID_BYTE_COUNT_MAX - len(prefix.encode()))
+        check_text(own, "the id of a call", ID_BYTE_COUNT_MAX - len(prefix.encode()))
         return prefix + own
 
     def input(self, arguments: pb.Payloads) -> pb.Payloads:

@@ -1,7 +1,7 @@
-"""Keeps references from runs that began in history format 1, or that another SDK may serve.
+"""Keeps references from runs that another SDK may serve.
 
 A worker of another SDK raises an error that code can catch, or drops the details of a failure. No form of a payload makes it
-stall, so the writer asks for the format of the run.
+stall, so the writer asks which SDK has begun the run.
 """
 
 import asyncio
@@ -13,7 +13,7 @@ from .._errors import CallError, UsageError
 from . import schema as pb
 from . import values
 from .codec import payloads_of
-from .formats import REFERENCES_HEADER, has_format_header, reads_references
+from .formats import REFERENCES_HEADER, has_format_header
 from .names import SDK_PREFIX, STREAM_SIGNAL
 from .pool import Method, Request, Response
 from .settings import Settings
@@ -24,7 +24,7 @@ _FIRST_EVENT_COUNT = 8
 _POLL_SECONDS = 0.2
 _Reader = Literal["able", "absent", "unable", "undecided", "hidden"]
 _REFUSALS = {
-    "unable": "began with release 0.5 or another SDK: store the value elsewhere, and pass its address",
+    "unable": "began with another SDK: store the value elsewhere, and pass its address",
     "undecided": "has not begun, so a worker of another SDK may get it: start a worker, and send the value again",
     "hidden": "may have begun with another SDK: give this process a role that can read its history",
 }
@@ -63,8 +63,7 @@ async def _by_history(channel: _Channel, run: pb.WorkflowExecution) -> _Reader:
             if has_format_header(started.header.fields) or list(payloads_of(started.input, [], "references")):
                 return "able"
             if event.event_type == pb.EVENT_TYPE_WORKFLOW_TASK_COMPLETED:
-                sdk = event.workflow_task_completed_event_attributes.sdk_metadata
-                return "able" if sdk.sdk_name.startswith(SDK_PREFIX) and reads_references(sdk.lang_used_flags) else "unable"
+                return "able" if event.workflow_task_completed_event_attributes.sdk_metadata.sdk_name.startswith(SDK_PREFIX) else "unable"
         if not page.next_page_token:
             return "undecided"
         request.next_page_token = page.next_page_token

@@ -1,9 +1,9 @@
 // The three answers to a paused step. Each names one pause of one run, so a late or repeated answer cannot reach another.
 
 import { isDeepStrictEqual } from "node:util";
-import { ignore, UsageError } from "../errors";
+import { UsageError } from "../errors";
 import { decode } from "../wire/protobuf";
-import { FORMAT_2, withNotes } from "../wire/rules";
+import { LENIENT, withNotes } from "../wire/rules";
 import type * as api from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { encodingOf } from "../wire/values";
@@ -60,7 +60,7 @@ export class Pause {
       await this.send("complete", decode(`${carrier}Request`, data).input.payloads[0]);
     } catch (error) {
       // The server knows a repetition by its bytes, which differ each time with a store, or a codec that encrypts.
-      if (codeOf(error) !== "NOT_FOUND" || !isDeepStrictEqual(await this.storedValues(), FORMAT_2.unpackAll(result))) throw error;
+      if (codeOf(error) !== "NOT_FOUND" || !isDeepStrictEqual(await this.storedValues(), LENIENT.unpackAll(result))) throw error;
     }
   }
 
@@ -77,10 +77,7 @@ export class Pause {
     for await (const event of storedEvents(this.client, this.execution)) {
       if (event.activityTaskScheduledEventAttributes.activityId === this.stepId) scheduledId = event.eventId;
       const { scheduledEventId, result } = event.activityTaskCompletedEventAttributes;
-      if (scheduledEventId !== scheduledId) continue;
-      await this.client.unseal("Payloads", result);
-      await this.client.channel.transfers.resolve("Payloads", result, { patience: this.client.settings.timeout, check: ignore });
-      return FORMAT_2.unpackAll(result);
+      if (scheduledEventId === scheduledId) return LENIENT.unpackAll(await this.client.decoded(result));
     }
     return [];
   }

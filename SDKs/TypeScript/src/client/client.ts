@@ -204,18 +204,15 @@ export class Client {
   }
 
   /** Passes an encoded request through the codec, and moves its large values to the store unless `isInline`. */
-  seal(name: MethodName, data: Buffer, isInline = false): Buffer | Promise<Buffer> {
-    if (!isInline && this.channel.transfers.isLarge(data))
-      return this.offload(name, data).then((rest) => this.seal(name, rest, true));
+  seal(name: MethodName, data: Buffer, isInline = false, signal?: AbortSignal): Buffer | Promise<Buffer> {
+    if (!isInline && this.channel.transfers.isLarge(data)) {
+      const effort = { patience: this.settings.timeout, check: () => signal?.throwIfAborted() };
+      return offloadReadable(this, `${name}Request`, data, effort).then((rest) => this.seal(name, rest, true));
+    }
     if (!this.settings.codec) return data;
     const type = `${name}Request` as const;
     const request = decode(type, data);
     return convert(type, request, this.settings.codec, "encode", this.limits.payloadBytes - 16).then(() => encode(type, request));
-  }
-
-  private offload(name: MethodName, data: Buffer, signal?: AbortSignal): Promise<Buffer> {
-    const effort = { patience: this.settings.timeout, check: () => signal?.throwIfAborted() };
-    return offloadReadable(this, `${name}Request`, data, effort);
   }
 
   /** Leaves references as they are. */
@@ -223,7 +220,14 @@ export class Client {
     if (this.settings.codec) await convert(name, message, this.settings.codec, "decode");
   }
 
-  /** One call through the codec. */
+  /** Passes values of `storedEvents` through the codec and the store, in place. */
+  async decoded(stored: Payloads): Promise<Payloads> {
+    await this.unseal("Payloads", stored);
+    await this.channel.transfers.resolve("Payloads", stored, { patience: this.settings.timeout });
+    return stored;
+  }
+
+  /** One call through the codec. The request of a wait is already sealed, so that each try has the same bytes. */
   async ask<N extends MethodName>(
     name: N,
     request: Init<RequestOf<N>>,
@@ -234,7 +238,8 @@ export class Client {
       this.relearnAt = Infinity;
       void this.learnLimits();
     }
-    const answer = await this.channel.send(name, await this.seal(name, this.encode(name, request)), options);
+    const data = this.encode(name, request);
+    const answer = await this.channel.send(name, options.isWait ? data : await this.seal(name, data), options);
     if (this.settings.codec) await this.unseal(`${name}Response`, answer);
     if (this.channel.hasSeenReference && isOutcome(name, request, answer)) {
       const effort = { patience: this.settings.timeout, check: () => options.signal?.throwIfAborted() };
@@ -255,10 +260,6 @@ export class Client {
   async wait<N extends MethodName>(name: N, request: Init<RequestOf<N>>, signal?: AbortSignal): Promise<AnswerOf<N>> {
     const { execution, workflowExecution, updateRef } = request as Waiting;
     const run = execution ?? workflowExecution ?? updateRef?.workflowExecution;
-    if (this.settings.store && name === "UpdateWorkflowExecution") {
-      // All repetitions of the call share one upload.
-      request = decode("UpdateWorkflowExecutionRequest", await this.offload(name, this.encode(name, request), signal)) as never;
-    }
     for (let wasEnded = false; ; wasEnded = true) {
       try {
         // A proxy ends a long wait as it reports a dead cluster. A call that does not wait tells them apart.

@@ -15,24 +15,11 @@ export class Clients {
   private readonly block = new AsyncLocalStorage<Client>();
   private readonly worker = new AsyncLocalStorage<object>();
   private workerCount = 0;
-  private hasWarned = false;
-  /** For each client, those that have opened while it did. Chance has made it the newer one. */
-  private readonly rivals = new WeakMap<Client, WeakSet<Client>>();
 
-  constructor(
-    private readonly queue: string,
-    private readonly isStrict: boolean,
-  ) {}
+  constructor(private readonly queue: string) {}
 
-  /** Call it when the client begins to open, and its result once it is open. */
-  announce(client: Client): () => void {
-    const earlier = this.open;
-    return () => {
-      const rivals = new WeakSet(this.open.filter((other) => !earlier.includes(other)));
-      // Until the next tick, only the code that has awaited this connection continues.
-      process.nextTick(() => this.rivals.set(client, rivals));
-      this.update([...this.open, client]);
-    };
+  add(client: Client): void {
+    this.update([...this.open, client]);
   }
 
   remove(client: Client): void {
@@ -68,18 +55,9 @@ export class Clients {
       throw new UsageError(`the app '${this.queue}' is not connected${where}: await app.serve() or app.connect() first`);
     }
     const other = fitting.find((client) => client !== newest && targetOf(client) !== targetOf(newest));
-    if (other) this.doubt(newest, other, fitting);
-    return newest;
-  }
-
-  /** The newest connection may be that of another request. */
-  private doubt(newest: Client, other: Client, all: Client[]): void {
-    const isChance = all.some((one) => one.settings.namespace !== newest.settings.namespace && this.rivals.get(newest)?.has(one));
-    const message =
-      `the app '${this.queue}' is connected to ${targetOf(other)} and to ${targetOf(newest)}: ` +
-      "choose one with connection.use(() => …)";
-    if (this.isStrict || isChance) throw new UsageError(message);
-    if (!this.hasWarned) newest.settings.logger.warn(`${message}. Other calls use the newest`);
-    this.hasWarned = true;
+    if (!other) return newest;
+    // The newest connection may be that of another request.
+    const problem = `the app '${this.queue}' is connected to ${targetOf(other)} and to ${targetOf(newest)}`;
+    throw new UsageError(`${problem}: choose one with connection.use(() => …)`);
   }
 }

@@ -1,6 +1,7 @@
 // A durable function with the options of its next start.
 
 import { randomUUID } from "node:crypto";
+import { UsageError } from "../errors";
 import type { Schema, StartOptions } from "../options";
 import type { PageOptions, RunFilter, RunInfo, RunPage, ScheduleHandle } from "../runs";
 import type { Context, DurableFunction } from "../types";
@@ -8,24 +9,25 @@ import { packAttributes } from "../wire/attributes";
 import { duration } from "../wire/durations";
 import { keyAttribute, keyText } from "../wire/flow-keys";
 import { FORMAT_HEADER, REFERENCES_HEADER } from "../wire/formats";
+import { METHOD_HEADER, SEED_HEADER } from "../wire/names";
 import { has, type Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { traceHeader } from "../wire/traces";
 import { put } from "../wire/values";
 import { type Client, codeOf } from "./client";
-import { type Owner, packSignal, RunHandle, rulesOf } from "./handle";
+import { chosenIdHeader, type Owner, packSignal, RunHandle, rulesOf } from "./handle";
 import type { Limits } from "./limits";
 import { Selection } from "./lists";
+import { checkRepetition, ID_REMEDY, isIdInUse, join, type Wanted } from "./repeats";
 import { checkOwner, findRun } from "./runs";
 import { Scheduled, setSchedule } from "./scheduled";
 import type { Declaration } from "./schedules";
-import { CHECK_FIRST, REPEAT_WITH_ID, Write } from "./writes";
+import { CHECK_FIRST, REPEAT, REPEAT_WITH_ID, Write } from "./writes";
 
 export type Body = (ctx: Context, ...args: unknown[]) => Promise<unknown>;
 type Start = Init<api.StartWorkflowExecutionRequest & api.SignalWithStartWorkflowExecutionRequest>;
-const START_OPTIONS = ["id", "reuse", "delay", "timeout", "priority", "fairnessKey", "signal", "attributes"];
-const ID_REMEDY = "choose another id, such as one that begins with the function's name";
+const START_OPTIONS = ["id", "reuse", "delay", "timeout", "priority", "fairnessKey", "signal", "signalId", "attributes"];
 
 export class Definition implements DurableFunction<unknown[], unknown> {
   constructor(
@@ -61,7 +63,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
   async schedule(id: string, when: string | number, ...args: unknown[]): Promise<ScheduleHandle> {
     const client = this.app.connected();
     const [rules, what] = [rulesOf(this.app), `the input of ${this.name}`];
-    const input = rules.pack(args, what, client.settings.logger);
+    const input = rules.pack(args, what);
     const start = this.startFields(id, input, true, this.keyOf(args));
     if (this.declared.schema) await rules.validated(rules.unpack(input), this.declared.schema, what);
     if (this.body) start.header = { fields: { [REFERENCES_HEADER]: put(undefined) } };
@@ -97,56 +99,82 @@ export class Definition implements DurableFunction<unknown[], unknown> {
 
   async start(...args: unknown[]): Promise<RunHandle> {
     const client = this.app.connected();
-    const { id = `${this.name}-${randomUUID()}`, reuse, delay, signal } = this.chosen;
+    const { id = `${this.name}-${randomUUID()}`, reuse, signal, signalId } = this.chosen;
+    if (signalId !== undefined && !(signal && this.chosen.id)) {
+      throw new UsageError(
+        `the option signalId of ${this.name} names one signal to one run: also give the options signal and id`,
+      );
+    }
     const [rules, what] = [rulesOf(this.app), `the input of ${this.name}`];
-    const input = rules.pack(args, what, client.settings.logger);
+    const input = rules.pack(args, what);
     const request = this.startFields(id, input, reuse, this.keyOf(args));
     if (!client.isReady) await client.ready();
     if (this.declared.schema) await rules.validated(rules.unpack(input), this.declared.schema, what);
     if (!this.app.limits.areDeclared(client)) await this.app.limits.declare(client);
-    request.requestId = randomUUID();
     request.workflowIdConflictPolicy = api.WorkflowIdConflictPolicy.USE_EXISTING;
-    if (delay) request.workflowStartDelay = duration(delay);
-    if (client.settings.tracing) request.header = traceHeader(client.settings.tracing);
-    const message = signal && (await packSignal(rules, client, ...signal));
-    if (this.body) request.header = { fields: { ...request.header?.fields, [FORMAT_HEADER]: put(undefined) } };
-    if (message) return this.startWithSignal(client, id, { ...request, signalName: message[0], signalInput: message[1] });
-    request.requestEagerExecution = !delay && Boolean(this.body) && client.worker?.takesStart(this);
-    const write = new Write("the start of", id, reuse ? CHECK_FIRST : REPEAT_WITH_ID);
+    if (signal) return this.startWithSignal(client, id, request, await packSignal(rules, ...signal));
+    return this.send(client, id, request, { input, schema: this.declared.schema });
+  }
+
+  private complete(client: Client, request: Start, fields: api.Header["fields"]): void {
+    if (client.settings.tracing) Object.assign(fields, traceHeader(client.settings.tracing).fields);
+    if (this.body) fields[FORMAT_HEADER] = put(undefined);
+    request.header = { fields };
+    request.requestId = this.chosen.signalId ?? randomUUID();
+    if (this.chosen.delay) request.workflowStartDelay = duration(this.chosen.delay);
+  }
+
+  /** Sends a start without a signal, or the call of a `method`. */
+  async send(client: Client, id: string, request: Start, given: Omit<Wanted, "name" | "queue">): Promise<RunHandle> {
+    const [{ app, name, queue, chosen }, { method }] = [this, given];
+    const isSeeded = chosen.id && !chosen.reuse;
+    this.complete(client, request, method ? { [METHOD_HEADER]: put(method) } : isSeeded ? { [SEED_HEADER]: put(undefined) } : {});
+    request.requestEagerExecution = !chosen.delay && Boolean(this.body) && client.worker?.takesStart(this);
+    const target = method ? { app, name, queue, method } : this;
+    const write = new Write("the start of", id, chosen.reuse ? CHECK_FIRST : REPEAT_WITH_ID, method ? "call" : "workflow");
+    let [runId, isRefused] = ["", false];
     try {
-      const { runId, isNew, shortcut } = await client.start(request);
-      if (isNew || !this.chosen.id) return new RunHandle(this, id, client, runId, shortcut);
-      return this.join(client, id, runId, ID_REMEDY).catch(write.failAfterAnswer);
+      const started = await client.start(request);
+      // The server accepts a completion whose state a codec has made too large, and fails the call.
+      const shortcut = method && client.settings.codec ? undefined : started.shortcut;
+      if (started.isNew || !chosen.id) return new RunHandle(target, id, client, started.runId, shortcut);
+      runId = started.runId;
     } catch (error) {
-      if (codeOf(error) === "ALREADY_EXISTS") return this.join(client, id, "", ID_REMEDY).catch(write.failAfterAnswer);
-      return write.fail(error);
+      if (codeOf(error) !== "ALREADY_EXISTS") write.fail(error);
+      isRefused = isIdInUse(error);
     }
+    runId = await join(client, { name, queue, ...given }, id, runId, isRefused).catch(write.failAfterAnswer);
+    return new RunHandle(target, id, client, runId);
   }
 
-  private async join(client: Client, id: string, runId: string, remedy: string): Promise<RunHandle> {
-    const run = await findRun(client, id, runId);
-    if (run) await checkOwner(client, this, run, remedy);
-    return new RunHandle(this, id, client, run?.execution.runId ?? runId);
-  }
-
-  private async startWithSignal(client: Client, id: string, request: Start & { signalInput: api.Payloads }): Promise<RunHandle> {
+  private async startWithSignal(
+    client: Client,
+    id: string,
+    request: Start,
+    [name, input]: [string, api.Payloads],
+  ): Promise<RunHandle> {
+    const { signalId, reuse } = this.chosen;
+    this.complete(client, request, { ...chosenIdHeader(signalId, `the signal ${name}`)?.fields });
     // The server gives the signal to whichever run has the id, so the check comes first.
     const known = this.chosen.id ? await findRun(client, id) : undefined;
-    if (known && !(this.chosen.reuse && has(known, "closeTime"))) await checkOwner(client, this, known, ID_REMEDY);
-    const write = new Write("the start with a signal of", id, CHECK_FIRST);
-    const { runId, started } = await client.ask("SignalWithStartWorkflowExecution", request).catch(write.fail);
-    if (started || known?.execution.runId === runId) return new RunHandle(this, id, client, runId);
-    return this.join(client, id, runId, `${ID_REMEDY}. That run has received the signal`).catch(write.failAfterAnswer);
+    if (known && !(reuse && has(known, "closeTime"))) await checkOwner(client, this, known, ID_REMEDY, true);
+    const write = new Write("the start with a signal of", id, signalId ? REPEAT : CHECK_FIRST);
+    const { runId, started } = await client
+      .ask("SignalWithStartWorkflowExecution", { ...request, signalName: name, signalInput: input })
+      .catch(async (error) => ({
+        runId: await checkRepetition(client, id, { id: signalId ?? "", name, input }, error),
+        started: false,
+      }))
+      .catch(write.fail);
+    const run =
+      started || known?.execution.runId === runId ? undefined : await findRun(client, id, runId).catch(write.failAfterAnswer);
+    if (run) await checkOwner(client, this, run, `${ID_REMEDY}. That run has received the signal`).catch(write.failAfterAnswer);
+    return new RunHandle(this, id, client, runId);
   }
 
   declaration(): Declaration | undefined {
     const [when, scheduleId] = [this.declared.schedule, `${this.queue}/${this.name}`];
     if (when === undefined) return undefined;
-    return {
-      scheduleId,
-      when,
-      start: this.startFields(scheduleId, undefined, true, this.keyOf([])),
-      isStrict: this.app.isStrict,
-    };
+    return { scheduleId, when, start: this.startFields(scheduleId, undefined, true, this.keyOf([])) };
   }
 }

@@ -5,13 +5,18 @@ import { CallError, RunFailed, UsageError } from "../errors";
 import type { RunDescription, Status } from "../runs";
 import type { Chunk, Handle, Signal } from "../types";
 import { ending, errorOf } from "../wire/failures";
-import { has, type Init } from "../wire/protobuf";
+import { CHOSEN_ID_HEADER } from "../wire/names";
+import { checkText } from "../wire/object-ids";
+import { decode, has, type Init } from "../wire/protobuf";
 import { LENIENT, type Rules, STRICT } from "../wire/rules";
 import * as api from "../wire/schema";
+import { checkNames } from "../wire/settings";
+import { put } from "../wire/values";
 import { Pause } from "./answers";
 import { type Client, codeOf } from "./client";
 import { describe } from "./descriptions";
 import { infoOf, statusOf } from "./lists";
+import { checkRepetition, otherMethod } from "./repeats";
 import { checkOwner, lastEvent } from "./runs";
 import { readStream } from "./streams";
 import { CHECK_FIRST, REPEAT, Write } from "./writes";
@@ -34,6 +39,8 @@ export interface Target {
   readonly app: Owner;
   readonly name: string;
   readonly queue: string;
+  /** Only a call of an object has one. */
+  readonly method?: string;
 }
 
 export function rulesOf(app: Owner): Rules {
@@ -42,14 +49,20 @@ export function rulesOf(app: Owner): Rules {
 
 export async function packSignal(
   rules: Rules,
-  client: Client,
   signal: Signal<unknown> | string,
   value: unknown,
 ): Promise<[string, api.Payloads]> {
   const { name, schema }: Signal<unknown> = typeof signal === "string" ? { name: signal } : signal;
-  const packed = rules.pack([value], `the signal ${name}`, client.settings.logger);
+  const packed = rules.pack([value], `the signal ${name}`);
   if (schema) await rules.validated(rules.unpack(packed), schema, `the signal ${name}`);
   return [name, packed];
+}
+
+/** Checks the id of a signal or an update. Its header makes the node remember it, and compare what it stands for. */
+export function chosenIdHeader(id: string | undefined, what: string): api.Header | undefined {
+  if (id === undefined) return undefined;
+  checkText(id, `the id of ${what}`);
+  return { fields: { [CHOSEN_ID_HEADER]: put(undefined) } };
 }
 
 export class RunHandle implements Handle<unknown> {
@@ -84,7 +97,7 @@ export class RunHandle implements Handle<unknown> {
   }
 
   private packList(args: unknown[], what: string): api.Payloads {
-    if (Array.isArray(args)) return this.#rules.pack(args, what, this.client().settings.logger);
+    if (Array.isArray(args)) return this.#rules.pack(args, what);
     throw new UsageError('give the arguments as a list, as in update("add", [2])');
   }
 
@@ -94,6 +107,11 @@ export class RunHandle implements Handle<unknown> {
     if (packed) return this.#rules.unpack(packed);
     const run = this.#runId ? undefined : await this.info(signal);
     if (run) await checkOwner(client, this.#target, run, OWNER_REMEDY);
+    const other = run && this.#target.method && (await otherMethod(client, this.#target.method, run));
+    if (other)
+      throw new UsageError(
+        `the id '${this.id}' belongs to a call of the method '${other}': call handle() on that method instead`,
+      );
     const last = await lastEvent(client, this.id, run?.execution.runId ?? this.#runId, signal);
     if (last.eventType === api.EventType.WORKFLOW_EXECUTION_COMPLETED)
       return this.#rules.unpack(last.workflowExecutionCompletedEventAttributes.result);
@@ -144,14 +162,23 @@ export class RunHandle implements Handle<unknown> {
     await (await this.pauseNamed(pause)).retryOrFail("fail", options);
   }
 
-  async signal(signal: Signal<unknown> | string, ...[value]: unknown[]): Promise<void> {
+  async signal(signal: Signal<unknown> | string, ...[value, options = {}]: unknown[]): Promise<void> {
+    checkNames(options as object, ["id"]);
     const client = this.client();
-    const [signalName, input] = await packSignal(this.#rules, client, signal, value);
-    const request = { workflowExecution: this.execution(), signalName, input, requestId: randomUUID() };
+    const [name, input] = await packSignal(this.#rules, signal, value);
+    const header = chosenIdHeader((options as { id?: string }).id, `the signal ${name}`);
+    const { id = randomUUID() } = options as { id?: string };
     try {
-      await client.ask("SignalWorkflowExecution", request);
+      await client.ask("SignalWorkflowExecution", {
+        workflowExecution: this.execution(),
+        signalName: name,
+        input,
+        requestId: id,
+        header,
+      });
     } catch (error) {
-      new Write(`the signal '${signalName}' to`, this.id, CHECK_FIRST).fail(error);
+      const write = new Write(`the signal '${name}' to`, this.id, header ? REPEAT : CHECK_FIRST);
+      await checkRepetition(client, this.id, { id, name, input }, error).catch(write.fail);
     }
   }
 
@@ -191,29 +218,32 @@ export class RunHandle implements Handle<unknown> {
     return this.#rules.unpack(answer.queryResult) as T;
   }
 
-  async update<T>(name: string, args: unknown[] = [], { id, signal }: { id?: string; signal?: AbortSignal } = {}): Promise<T> {
-    const client = this.client();
-    const waitPolicy = { lifecycleStage: api.UpdateWorkflowExecutionLifecycleStage.COMPLETED };
-    const request = {
-      meta: { updateId: id ?? randomUUID(), identity: client.identity },
-      input: { name, args: this.packList(args, `the update ${name}`) },
+  async update<T>(name: string, args: unknown[] = [], options: { id?: string; signal?: AbortSignal } = {}): Promise<T> {
+    const [client, method, what] = [this.client(), "UpdateWorkflowExecution", `the update ${name}`] as const;
+    const { id = randomUUID(), signal } = options;
+    const { ACCEPTED, COMPLETED } = api.UpdateWorkflowExecutionLifecycleStage;
+    const [input, waitPolicy] = [this.packList(args, what), { lifecycleStage: COMPLETED }];
+    const update = {
+      meta: { updateId: id, identity: client.identity },
+      input: { name, args: input, header: chosenIdHeader(options.id, what) },
     };
+    await client.ready(signal);
+    const data = client.encode(method, { workflowExecution: this.execution(), request: update, waitPolicy });
+    const request = decode(`${method}Request`, await client.seal(method, data, false, signal));
+    const write = new Write(`the update '${name}' of`, this.id, `${REPEAT} with '${id}' as its \`id\``);
     let answer: Pick<api.UpdateWorkflowExecutionResponse, "outcome" | "stage" | "updateRef"> | undefined;
+    let updateRef: api.UpdateRef;
     try {
-      while (!answer || !has(answer, "outcome")) {
-        if (answer && answer.stage >= api.UpdateWorkflowExecutionLifecycleStage.ACCEPTED) {
-          answer = await client.wait("PollWorkflowExecutionUpdate", { updateRef: answer.updateRef, waitPolicy }, signal);
-        } else {
-          answer = await client.wait(
-            "UpdateWorkflowExecution",
-            { workflowExecution: this.execution(), request, waitPolicy },
-            signal,
-          );
-        }
-      }
+      while (!answer || (!has(answer, "outcome") && answer.stage < ACCEPTED)) answer = await client.wait(method, request, signal);
+      updateRef = answer.updateRef;
     } catch (error) {
-      const write = new Write(`the update '${name}' of`, this.id, `${REPEAT} with '${request.meta.updateId}' as its \`id\``);
-      return answer ? write.failAfterAnswer(error) : write.fail(error);
+      const runId = await checkRepetition(client, this.id, { id, name, input }, error).catch(
+        answer ? write.failAfterAnswer : write.fail,
+      );
+      updateRef = { workflowExecution: { workflowId: this.id, runId }, updateId: id };
+    }
+    while (!answer || !has(answer, "outcome")) {
+      answer = await client.wait("PollWorkflowExecutionUpdate", { updateRef, waitPolicy }, signal).catch(write.failAfterAnswer);
     }
     if (has(answer.outcome, "failure")) throw errorOf(RunFailed, `the update ${name}`, answer.outcome.failure, this.#rules);
     return this.#rules.unpack(answer.outcome.success) as T;

@@ -5,7 +5,7 @@ import type { RunFilter, RunInfo, RunPage, Status } from "../runs";
 import { conditions, unpackAttributes } from "../wire/attributes";
 import { lengthOf } from "../wire/durations";
 import { has } from "../wire/protobuf";
-import { FORMAT_2 } from "../wire/rules";
+import { LENIENT } from "../wire/rules";
 import type * as api from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { type Client, codeOf } from "./client";
@@ -36,7 +36,7 @@ export function infoOf(run: api.WorkflowExecutionInfo): RunInfo {
     started: new Date(lengthOf(run.startTime)),
     ended: status === "running" || status === "paused" ? undefined : new Date(lengthOf(run.closeTime)),
     attributes: unpackAttributes(run.searchAttributes),
-    progress: progress && FORMAT_2.take(progress),
+    progress: progress && LENIENT.take(progress),
   };
 }
 

@@ -4,15 +4,12 @@ import { randomUUID } from "node:crypto";
 import { UsageError } from "../errors";
 import type { CallOptions, Schema } from "../options";
 import type { Callable, ServedClass } from "../replay/host";
-import { duration } from "../wire/durations";
-import { FORMAT_HEADER } from "../wire/formats";
 import type { Model } from "../wire/models";
 import { checkKey, checkText, objectIdOf } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
 import { STRICT } from "../wire/rules";
 import type { Payload, Payloads, StartWorkflowExecutionRequest } from "../wire/schema";
 import { checkNames } from "../wire/settings";
-import { traceHeader } from "../wire/traces";
 import { put } from "../wire/values";
 import { type Body, Definition } from "./definition";
 import { RunHandle } from "./handle";
@@ -23,6 +20,7 @@ const PAGE_KEY_COUNT = 1_000;
 
 interface MethodDefinition {
   readonly name: string;
+  readonly ownName: string;
   readonly packedName: Payload;
   readonly schema?: Schema<unknown>;
   of(key: string): KeyedMethod;
@@ -66,7 +64,7 @@ export class ClassDefinition implements ServedClass {
       checkKey(this.name, key);
       return new KeyedMethod(method, workflow, key, objectIdOf(this.name, key));
     };
-    const method = { name: `${this.name}.${name}`, packedName: put(name), schema, of };
+    const method = { name: `${this.name}.${name}`, ownName: name, packedName: put(name), schema, of };
     return method;
   }
 
@@ -126,7 +124,8 @@ class KeyedMethod implements Callable {
   }
 
   handle(id: string): RunHandle {
-    return new RunHandle(this.workflow, this.workflowIdOf(id));
+    const { app, name, queue } = this.workflow;
+    return new RunHandle({ app, name, queue, method: this.method.ownName }, this.workflowIdOf(id));
   }
 
   async call(...args: unknown[]): Promise<unknown> {
@@ -137,24 +136,12 @@ class KeyedMethod implements Callable {
   async start(...args: unknown[]): Promise<RunHandle> {
     const { workflow, method } = this;
     const client = workflow.app.connected();
-    const { tracing } = client.settings;
-    const [requestId, what] = [randomUUID(), `the input of ${this.name}`];
-    const { id = requestId, delay } = this.chosen;
+    const what = `the input of ${this.name}`;
     const packed = STRICT.pack(args, what);
-    const request = this.callFields(id, this.inputOf(packed));
-    const { workflowId = "" } = request;
+    const [id, input] = [this.workflowIdOf(this.chosen.id ?? randomUUID()), this.inputOf(packed)];
+    const request = workflow.startFields(id, input);
     if (!client.limits.hasObjects) await client.requireObjects(workflow.name);
     if (method.schema) await STRICT.validated(STRICT.unpack(packed), method.schema, what);
-    request.requestId = requestId;
-    request.header = { fields: { ...(tracing && traceHeader(tracing).fields), [FORMAT_HEADER]: put(undefined) } };
-    if (delay) request.workflowStartDelay = duration(delay);
-    else request.requestEagerExecution = client.worker?.takesStart(workflow);
-    try {
-      const { runId, shortcut } = await client.start(request);
-      // The server accepts a completion whose state a codec has made too large, and fails the call.
-      return new RunHandle(workflow, workflowId, client, runId, client.settings.codec ? undefined : shortcut);
-    } catch (error) {
-      return new Write("the start of", workflowId, REPEAT_WITH_ID, "call").fail(error);
-    }
+    return workflow.send(client, id, request, { method: method.ownName, schema: method.schema, input });
   }
 }

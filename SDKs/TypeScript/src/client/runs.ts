@@ -1,16 +1,18 @@
 // Finds runs, and follows them through continue-as-new, resets and repairs.
 
-import { UsageError } from "../errors";
+import { IdInUse, UsageError } from "../errors";
 import { calledKey } from "../wire/object-ids";
 import * as api from "../wire/schema";
 import { type Client, codeOf } from "./client";
+
+const UNREADABLE_CODES = ["NOT_FOUND", "PERMISSION_DENIED"];
 
 /** Returns nothing if there is none, or if the caller may start runs but not read them. */
 export async function findRun(client: Client, id: string, runId = ""): Promise<api.WorkflowExecutionInfo | undefined> {
   try {
     return (await client.describe(id, runId)).workflowExecutionInfo;
   } catch (error) {
-    if (!["NOT_FOUND", "PERMISSION_DENIED"].includes(codeOf(error))) throw error;
+    if (!UNREADABLE_CODES.includes(codeOf(error))) throw error;
   }
 }
 
@@ -20,16 +22,17 @@ export async function checkOwner(
   { name, queue }: { name: string; queue: string },
   run: api.WorkflowExecutionInfo,
   remedy: string,
+  isStart = false,
 ): Promise<void> {
   const { workflowId } = run.execution;
   // The id of a call names its class, which may have moved to another queue.
   if (run.type.name === name && calledKey(workflowId, name) !== undefined) return;
   const fits = (one?: api.WorkflowExecutionInfo): boolean => one?.type.name === name && one.taskQueue === queue;
   if (fits(run) || fits(await findRun(client, workflowId, run.firstRunId))) return;
-  throw new UsageError(
+  const message =
     `the id '${workflowId}' belongs to a run of '${run.type.name}' in the queue '${run.taskQueue}', ` +
-      `and not of '${name}' in '${queue}': ${remedy}`,
-  );
+    `and not of '${name}' in '${queue}': ${remedy}`;
+  throw isStart ? new IdInUse(message, workflowId) : new UsageError(message);
 }
 
 export function nextRunId(last: api.HistoryEvent): string {
@@ -60,12 +63,28 @@ export async function lastEvent(client: Client, id: string, runId: string, signa
 export async function* storedEvents(
   client: Client,
   execution: api.WorkflowExecution,
+  maximumPageSize?: number,
 ): AsyncGenerator<api.HistoryEvent, void, undefined> {
   const name = "GetWorkflowExecutionHistory";
   let nextPageToken: Buffer | undefined;
   do {
-    const page = await client.channel.send(name, client.encode(name, { execution, nextPageToken }));
+    const page = await client.channel.send(name, client.encode(name, { execution, nextPageToken, maximumPageSize }));
     yield* page.history.events;
     nextPageToken = page.nextPageToken;
   } while (nextPageToken.length);
+}
+
+/** Like `findRun`, for one of `storedEvents`. */
+export async function findEvent(
+  client: Client,
+  id: string,
+  runId: string,
+  eventId: number,
+): Promise<api.HistoryEvent | undefined> {
+  try {
+    for await (const event of storedEvents(client, { workflowId: id, runId }, eventId))
+      if (event.eventId === eventId) return event;
+  } catch (error) {
+    if (!UNREADABLE_CODES.includes(codeOf(error))) throw error;
+  }
 }

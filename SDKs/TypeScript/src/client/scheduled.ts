@@ -9,7 +9,7 @@ import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { type Client, codeOf } from "./client";
 import type { Target } from "./handle";
-import { ambiguityOf, specOf } from "./schedules";
+import { checkCron, specOf } from "./schedules";
 import { REPEAT, Write } from "./writes";
 
 // How often one call tries to replace a schedule that others change at the same time.
@@ -41,14 +41,13 @@ export async function setSchedule(
   when: string | number,
   startWorkflow: Init<api.NewWorkflowExecutionInfo>,
 ): Promise<ScheduleHandle> {
-  const unfit = (["delay", "id", "reuse", "signal"] as const).find((name) => target.chosen[name] !== undefined);
+  const unfit = (["delay", "id", "reuse", "signal", "signalId"] as const).find((name) => target.chosen[name] !== undefined);
   if (unfit)
     throw new UsageError(`the schedule '${id}' cannot have the option ${unfit}, which is for a single start: leave it out`);
   if (id === `${target.queue}/${target.name}`) {
     throw new UsageError(`the id '${id}' is reserved for the schedule that the function declares: choose another one`);
   }
-  const ambiguity = ambiguityOf(String(when), id);
-  if (ambiguity) throw new UsageError(ambiguity);
+  checkCron(when, id);
   const schedule = { spec: specOf(when), action: { startWorkflow } };
   for (let count = 1; ; count++) {
     try {

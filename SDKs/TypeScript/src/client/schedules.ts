@@ -20,11 +20,11 @@ export interface Declaration {
   scheduleId: string;
   when: string | number;
   start: Init<api.NewWorkflowExecutionInfo>;
-  isStrict: boolean;
 }
 
+/** Strict apps of release 0.6 have added a word. If that counted as a change, an upgrade would undo an operator's changes. */
 function isDeclared(schedule: api.Schedule, declared: api.Payload): boolean {
-  return Boolean(schedule.action.startWorkflow.memo.fields.schedule?.data.equals(declared.data));
+  return String(schedule.action.startWorkflow.memo.fields.schedule?.data).replace(/ \(strict\)"$/, '"') === String(declared.data);
 }
 
 /** For an app that may not change schedules. Another process may have declared this one. */
@@ -40,17 +40,25 @@ async function checkSchedule(client: Client, scheduleId: string, declared: api.P
   logger.error(`cannot create or update the schedule ${scheduleId}: ${ROLE_REMEDY}`);
 }
 
-/** Many libraries begin 6 fields with the second. The server ends them with the year, so only a named year is clear. */
-export function ambiguityOf(line: string, scheduleId: string): string | undefined {
-  const fields = line
+/** Refuses the two forms that the server reads unlike other programs. 7 fields are only the server's, so they are clear. */
+export function checkCron(when: string | number, scheduleId: string): void {
+  const fields = String(when)
     .split("#")[0]
     .split(/\s+/)
     .filter((word) => word && !word.includes("="));
-  if (fields.length !== 6 || /\d{4}/.test(fields[5])) return undefined;
-  return (
-    `the schedule '${line}' of ${scheduleId} has 6 fields, which begin with the minute and end with the year: ` +
-    `write '${fields.join(" ")} *' if the first field means seconds, or else '${fields.slice(0, 5).join(" ")}'`
-  );
+  const subject = `the schedule '${when}' of ${scheduleId}`;
+  if (fields.length === 6 && !/\d{4}/.test(fields[5])) {
+    throw new UsageError(
+      `${subject} has 6 fields, which begin with the minute and end with the year: ` +
+        `write '${fields.join(" ")} *' if the first field means seconds, or else '${fields.slice(0, 5).join(" ")}'`,
+    );
+  }
+  if ([5, 6].includes(fields.length) && ![fields[2], fields[4]].some((days) => days === "*" || days === "?")) {
+    throw new UsageError(
+      `${subject} names days of the month and of the week. Cron fires if either matches, but this server only if both do: ` +
+        `write '0 ${[...fields, "*"].slice(0, 6).join(" ")}' for both, or make two schedules`,
+    );
+  }
 }
 
 export function specOf(when: string | number): Init<api.ScheduleSpec> {
@@ -58,11 +66,9 @@ export function specOf(when: string | number): Init<api.ScheduleSpec> {
 }
 
 /** An operator's changes stay until the declaration changes, and a pause stays even then. */
-async function declareSchedule(client: Client, { scheduleId, when, start, isStrict }: Declaration): Promise<void> {
+async function declareSchedule(client: Client, { scheduleId, when, start }: Declaration): Promise<void> {
   const key = start.searchAttributes && storedKey(start.searchAttributes as api.SearchAttributes);
-  const text = key === undefined ? String(when) : `${when} for ${key}`;
-  // Stored schedules have this text. With another, the declaration would count as changed, and undo an operator's changes.
-  const declared = put(isStrict ? `${text} (strict)` : text);
+  const declared = put(key === undefined ? String(when) : `${when} for ${key}`);
   const header = { fields: { [REFERENCES_HEADER]: put(undefined) } };
   const schedule: Init<api.Schedule> = {
     spec: specOf(when),
@@ -95,10 +101,8 @@ export class Declarations {
     private readonly client: Client,
     schedules: Declaration[],
   ) {
-    for (const { when, scheduleId, isStrict } of schedules) {
-      const ambiguity = ambiguityOf(String(when), scheduleId);
-      if (ambiguity && isStrict) throw new UsageError(ambiguity);
-      if (ambiguity) client.settings.logger.warn(ambiguity);
+    for (const { when, scheduleId } of schedules) {
+      checkCron(when, scheduleId);
       this.pending.add(scheduleId);
     }
     this.all = Promise.all(schedules.map((one) => this.declare(one).then(() => this.pending.delete(one.scheduleId))));

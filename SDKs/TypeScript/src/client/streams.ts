@@ -7,7 +7,7 @@ import { CallError, Unfit, UsageError } from "../errors";
 import type { Chunk } from "../types";
 import { lengthOf } from "../wire/durations";
 import { BATCH_COUNT_MARK, REWOUND_REASON, STREAM_SIGNAL } from "../wire/names";
-import { FORMAT_2 } from "../wire/rules";
+import { LENIENT } from "../wire/rules";
 import { EventType, type HistoryEvent, type Payload, WorkflowTaskFailedCause } from "../wire/schema";
 import type { Client } from "./client";
 import { nextRunId, successor } from "./runs";
@@ -32,7 +32,7 @@ function parse([label, content]: Payload[]): Batch | undefined {
     const batch = {
       step: String(step),
       position: [began, attempt, sequence],
-      values: content && [...(FORMAT_2.take(content) as unknown[])],
+      values: content && [...(LENIENT.take(content) as unknown[])],
     };
     return batch.position.every(Number.isInteger) ? batch : undefined;
   } catch (error) {

@@ -1,7 +1,7 @@
-// Keeps references from runs that began in history format 1, or that another SDK may serve.
+// Keeps references from runs that another SDK may serve.
 //
 // A worker of another SDK throws an error that code can catch, or drops the details of a failure. No form of a payload makes it
-// stall, so the writer asks for the format of the run.
+// stall, so the writer asks which SDK has begun the run.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { CallError, UsageError } from "../errors";
@@ -10,7 +10,6 @@ import { payloadsOf } from "./codec";
 import { hasFormatHeader, REFERENCES_HEADER } from "./formats";
 import { SDK_PREFIX } from "./names";
 import { encode, has } from "./protobuf";
-import { recordedRules } from "./rules";
 import * as api from "./schema";
 import type { Settings } from "./settings";
 import type { Effort } from "./transfers";
@@ -20,7 +19,7 @@ import { put, sizeOf } from "./values";
 const FIRST_EVENT_COUNT = 8;
 const POLL_MILLISECONDS = 200;
 const REFUSALS = {
-  unable: "began with release 0.5 or another SDK: store the value elsewhere, and pass its address",
+  unable: "began with another SDK: store the value elsewhere, and pass its address",
   undecided: "has not begun, so a worker of another SDK may get it: start a worker, and send the value again",
   hidden: "may have begun with another SDK: give this process a role that can read its history",
 };
@@ -61,8 +60,7 @@ async function byHistory({ channel, settings }: Caller, execution: api.WorkflowE
       const { header, input } = event.workflowExecutionStartedEventAttributes;
       if (hasFormatHeader(header.fields) || [...payloadsOf("Payloads", input, [], "references")].length) return "able";
       if (event.eventType !== api.EventType.WORKFLOW_TASK_COMPLETED) continue;
-      const { sdkName, langUsedFlags } = event.workflowTaskCompletedEventAttributes.sdkMetadata;
-      return sdkName.startsWith(SDK_PREFIX) && recordedRules(langUsedFlags)?.hasReferences !== false ? "able" : "unable";
+      return event.workflowTaskCompletedEventAttributes.sdkMetadata.sdkName.startsWith(SDK_PREFIX) ? "able" : "unable";
     }
     nextPageToken = page.nextPageToken;
   } while (nextPageToken.length);

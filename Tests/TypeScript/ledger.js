@@ -3,7 +3,7 @@
 const { App, Failed } = require("raftoral");
 
 const { address, lease, model } = JSON.parse(process.argv[2]);
-const app = new App("typescript", { lease: 1000 * lease, strict: true });
+const app = new App("typescript", { lease: 1000 * lease });
 const accounts = app.object("Account", () => ({ count: 0, cents: 0, ...(model === 2 && { volume: 0 }) }));
 
 const add = accounts.method("add", async (ctx, cents, waits) => {

@@ -5,7 +5,7 @@ const { setTimeout: sleep } = require("node:timers/promises");
 const { App } = require("raftoral");
 
 const OPTIONS = JSON.parse(process.argv[2]);
-const app = new App(OPTIONS.queue, { lease: 1000 * OPTIONS.lease, build: OPTIONS.build, strict: OPTIONS.strict ?? true });
+const app = new App(OPTIONS.queue, { lease: 1000 * OPTIONS.lease, build: OPTIONS.build, strict: OPTIONS.strict });
 app.stepQueue("model", { limit: 3, limitPerKey: 2 });
 app.stepQueue("mail", { rate: OPTIONS.rate ?? 100.1, ratePerKey: 0.0001 });
 const key = (tenant) => tenant;

@@ -16,13 +16,16 @@ const buy = app.function("buy", async (ctx, order: { cents: number }) => {
   await ctx.step("hold", async ({ key }) => ({ key }), { undo: ({ undoneKey }, held) => held?.key.trim() ?? undoneKey });
   // @ts-expect-error: the step may have no result
   await ctx.step("hold", () => "receipt", { undo: (_, held) => held.trim() });
+  for (const id of ["a", 7, 7n]) await ctx.step("charge", ({ key }) => key, { id });
+  // @ts-expect-error: an activity has no key
+  await ctx.activity("ship", [], { queue: "warehouse", id: 7 });
   // @ts-expect-error
   await ctx.sleep("3 days");
   // @ts-expect-error
   await ctx.child(ship, 1);
   // @ts-expect-error
   const text: string = await ctx.receive(approval);
-  const first: boolean | number = await ctx.race([ctx.receive(approval), () => ctx.child(ship, text)]);
+  const first: boolean | number = await ctx.race([ctx.receive(approval), (ctx) => ctx.child(ship, text)]);
   const second: number = await ctx.saga(({ race }) => race([(ctx) => ctx.child(ship, text)]));
   await ctx.saga(async (undo) => undo("release", () => second));
   ctx.onUpdate("pay", (ctx, cents: number) => ctx.sleep(cents), { context: true, validator: (cents) => cents > 0 });

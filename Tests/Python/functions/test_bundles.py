@@ -15,7 +15,7 @@ FORMATS = {"esm": "bundle.mjs", "cjs": "bundle.cjs"}
 BOTH_WAYS = """
 import { App } from "raftoral";
 import { serve } from "raftoral/testing";
-const app = new App("bundled", { strict: true });
+const app = new App("bundled");
 const compare = app.function("compare", (ctx) => ctx.step("compare", () => App === require("raftoral").App));
 serve(app).then(async (environment) => {
   console.log(await (await compare.start()).result());

@@ -93,7 +93,11 @@ app.function("patient", async (ctx) => {
 });
 
 app.function("fatal", (ctx) =>
-  ctx.step("crash", (attempt) => pay("crash")(attempt) && process.kill(process.pid, "SIGKILL"), { attempts: 2, backoff: 100 }),
+  ctx.step("crash", (attempt) => pay("crash")(attempt) && process.kill(process.pid, "SIGKILL"), {
+    attempts: 2,
+    backoff: 100,
+    onMaxAttempts: "fail",
+  }),
 );
 
 app.function("held", async (ctx) => {

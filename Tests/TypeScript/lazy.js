@@ -2,9 +2,10 @@
 
 const { App } = require("raftoral");
 
-async function main({ queue, call, address, timeout, starts }) {
+async function main({ queue, call, address, timeout, starts, has_objects: hasObjects }) {
   const app = new App(queue);
   const double = app.function("double", (ctx, number) => ctx.step("double", () => 2 * number));
+  if (hasObjects) app.object("Counter", () => ({})).method("touch", async () => {});
   const connection = await app[call](address, { lazy: true, timeout: 1000 * timeout });
   process.once("SIGTERM", connection.close);
   console.log("serving");

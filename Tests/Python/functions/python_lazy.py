@@ -16,6 +16,13 @@ async def double(ctx, number):
     return await ctx.step(sum, [number, number])
 
 
+if OPTIONS.get("has_objects"):
+
+    @app.object("Counter", dict).method
+    async def touch(ctx):
+        pass
+
+
 async def main():
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, (stop := asyncio.Event()).set)
     async with getattr(app, OPTIONS["call"])(OPTIONS["address"], lazy=True, timeout=OPTIONS["timeout"]):

@@ -149,7 +149,7 @@ async def fatal(ctx):
         await pay("crash")
         os.kill(os.getpid(), signal.SIGKILL)
 
-    await ctx.options(attempts=2, backoff=0.1).step(crash)
+    await ctx.options(attempts=2, backoff=0.1, on_max_attempts="fail").step(crash)
 
 
 @app.function

@@ -43,8 +43,8 @@ def test_nothing_is_sent_before_the_abilities_are_known(site):
 def test_a_refused_worker_takes_no_work_until_the_server_fits(site):
     codes = {"GetWorkerLimits": grpc.StatusCode.UNIMPLEMENTED}
     with Proxy(site.address, lambda call: (code := codes.get(call.method)) and call.fail(code)) as proxy:
-        worker = site.worker(address=proxy.address)
-        wait_for("the refusal", lambda: "this server cannot pause steps" in worker.err.text)
+        worker = site.worker(address=proxy.address, has_objects=True)
+        wait_for("the refusal", lambda: "has no objects" in worker.err.text)
         assert set(proxy.methods) == {"GetSystemInfo", "GetWorkerLimits"}
         codes.clear()
         assert site.result("double", 4) == 8

@@ -1,11 +1,13 @@
 """Conformance cases: workers that are slow, die, freeze or restart."""
 
+import re
 import signal
 import time
 
 import pytest
 
-from functions.sites import IS_LONG, Site, failure, needs_raftoral, result
+from functions.sites import IS_LONG, VARIANTS, Site, failure, needs_raftoral, result
+from support.grpc_proxy import Proxy
 from support.nodes import PATIENCE, wait_for
 
 pytestmark = pytest.mark.long
@@ -113,6 +115,30 @@ def test_19_compensation_follows_the_cancelled_attempt_and_survives_a_crash(site
     assert failure(run).type == "Cancelled" and run.status() == "cancelled"
     assert site.effects()[2:] == ["aborted", "cleaned", "recall begins", "recall begins", "recall ends", "refund"]
     assert site.ledger()[-1]["undone"] == site.ledger()[0]["key"]
+
+
+def test_a_refused_end_is_logged_unless_a_signal_has_overtaken_it(site):
+    def interfere(call):
+        if call.method == "RespondWorkflowTaskCompleted" and troubles:
+            if (trouble := troubles.pop()) == "signal":
+                site.client.handle(site.app.remote("desk", queue=site.queue), run_id).signal("other")
+            elif trouble == "invalid":
+                call.request.commands[-1].ClearField("complete_workflow_execution_command_attributes")
+
+    site.configure(lease=LEASE)
+    worker = site.worker(program="jobs", address=site.enter_context(Proxy(site.address, interfere)).address)
+    for trouble, count in ("signal", 1), ("invalid", 3):
+        troubles, run_id = [trouble] * count, f"{site.queue}-{trouble}"
+        assert result(run := site.start("desk", id=run_id, signal=("job", None))) == []
+        assert site.events(run, "workflow_task_failed")
+    wait_for("the line", lambda: f"{site.queue}-invalid" in worker.err.text)
+    assert f"{site.queue}-signal" not in worker.err.text
+
+
+@pytest.mark.skipif("reference" not in VARIANTS, reason="our server pauses the step")
+def test_a_step_that_should_pause_stalls_its_run_on_temporals_server(site):
+    site.worker(program="outages")
+    assert re.search("ship#1 .*cannot.*fail", site.stall(site.start("chooses", None)).message)
 
 
 @needs_raftoral

@@ -25,8 +25,6 @@ WAIT_SECONDS = 45
 CONNECT_SECONDS = 15
 # A node that has just started tells its former features. For this long, it is asked again for one that it lacks.
 _CATCH_UP_SECONDS = 3
-_PAUSING = "on_max_attempts='pause'", "pause steps", "choose 'fail'"
-_BINDING = "the option undo", "let a compensation wait for its step", "call the saga's undo(...) before the step"
 # A client that has got no limits asks again after this time, because a proxy may have answered in the server's place.
 RELEARN_SECONDS = 30
 
@@ -123,12 +121,11 @@ class Client:
             await asyncio.sleep(0.1)
         return True
 
-    async def require_pauses(self, chooser: str, patience: float, is_bound: bool = False) -> None:
+    async def require_undo(self, step_id: str, patience: float) -> None:
         if not await self.offers("pauses_steps", patience):
-            option, lack, remedy = _BINDING if is_bound else _PAUSING
             raise UsageError(
-                f"{chooser} has {option}, but this server cannot {lack}: "
-                f"use a Raftoral cluster, or {remedy}"
+                f"the step {step_id} has the option undo, but this server cannot let a compensation wait for its step: "
+                "use a Raftoral cluster, or call the saga's undo(...) before the step"
             )
 
     async def require_objects(self, user: str, patience: float | None = None) -> None:

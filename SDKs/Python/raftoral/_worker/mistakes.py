@@ -44,12 +44,12 @@ _NAMES = {name for _, name in _MISTAKES}
 # These modules read a clock, draw or open on behalf of their caller. Other libraries do so for purposes of their own.
 _PROXIES = (
     "uuid.", "random.", "secrets.", "pathlib.", "tempfile.", "shutil.", "gzip.", "codecs.", "pydantic.main.", "django.utils.timezone.",
-    "django.utils.crypto.", "pendulum.", "arrow.",
+    "django.utils.crypto.", "pendulum.", "arrow.", "ulid.", "shortuuid.", "uuid6.",
 )  # fmt: skip
 # Nothing counts that happens within imports, logs, debuggers and tracing, or while the SDK reads a value, whose draws it records.
 _EXCUSED = (
     "importlib.", "_frozen_importlib.", "logging.", "structlog.", "loguru.", "warnings.", "bdb.", "pydevd.", "_pydevd_bundle.",
-    "opentelemetry.", "sentry_sdk.", "ddtrace.", "agents.tracing.", "raftoral._wire.",
+    "opentelemetry.", "sentry_sdk.", "ddtrace.", "agents.tracing.", "raftoral._wire.", "raftoral._agents.readings.",
 )  # fmt: skip
 # The generator behind the functions of the module `random`.
 _SHARED_GENERATOR = getattr(random.random, "__self__", None)

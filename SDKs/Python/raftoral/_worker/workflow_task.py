@@ -140,7 +140,7 @@ class WorkflowTask(Decisions):
         if self.calling:
             await self.worker.client.require_objects(f"'{self.calling.callee.object_id}'", self.worker.lease)
         if self.bound:
-            await self.worker.client.require_pauses(f"the step {self.bound.id}", self.worker.lease, True)
+            await self.worker.client.require_undo(self.bound.id, self.worker.lease)
         run = self.entry.run
         if run.has_store and run.rules.has_references:
             await self.runs.large.offload(run.workflow_id, completion, run.parent, moves_all)

@@ -146,12 +146,12 @@ export class Client {
     return this.limits[feature];
   }
 
-  async requirePauses(chooser: string, patience: number, isBound = false): Promise<void> {
+  async requireUndo(stepId: string, patience: number): Promise<void> {
     if (await this.offers("pausesSteps", patience)) return;
-    const [option, lack, remedy] = isBound
-      ? ["the option undo", "let a compensation wait for its step", "call the saga's undo(…) before the step"]
-      : ['onMaxAttempts: "pause"', "pause steps", 'choose "fail"'];
-    throw new UsageError(`${chooser} has ${option}, but this server cannot ${lack}: use a Raftoral cluster, or ${remedy}`);
+    throw new UsageError(
+      `the step ${stepId} has the option undo, but this server cannot let a compensation wait for its step: ` +
+        "use a Raftoral cluster, or call the saga's undo(…) before the step",
+    );
   }
 
   async requireObjects(user: string, patience = this.settings.timeout): Promise<void> {

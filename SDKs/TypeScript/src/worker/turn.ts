@@ -82,7 +82,7 @@ export class Turn {
       if (!(await isolated(() => this.decide(feed), runs.variables))) await this.resume(feed);
       const { completion, bound, calling, closing } = decisions;
       if (calling) await client.requireObjects(calling.id, worker.app.lease);
-      if (bound) await client.requirePauses(`the step ${bound.id}`, worker.app.lease, true);
+      if (bound) await client.requireUndo(bound.id, worker.app.lease);
       const common = runs.cache.countMax && !worker.isStopping ? runs.stickyFields : runs.plainFields;
       const { run } = this.entry;
       const whole = client.encode(COMPLETE, completion, common);

@@ -10,6 +10,7 @@ import pydantic
 import pytest
 import raftoral
 
+from functions.memory_history import History, decide
 from functions.sites import needs_raftoral
 from support.nodes import PATIENCE
 
@@ -108,3 +109,17 @@ def test_a_caller_that_gives_equal_values_continues(address, caplog, case):
 @pytest.mark.parametrize("case", [other_keyword, other_order])
 def test_a_caller_that_gives_other_values_stalls(address, caplog, case):
     assert deploy(address, case, lambda: "other arguments or another id" in caplog.text) == (2, "running")
+
+
+def test_a_call_names_its_method_and_has_its_sets_in_sorted_order():
+    @raftoral.App("runs").object("Cart", list[int]).method
+    async def add(ctx, numbers: set[int]) -> None: ...
+
+    async def work(ctx):
+        await ctx.child(add.of("ada"), {8, 1})
+
+    history = History("work", "runs")
+    history.apply = (commands := []).append
+    assert decide(history, work, has_objects=True) is None
+    start = commands[0].start_child_workflow_execution_command_attributes
+    assert (start.header.fields["raftoral-method"].data, start.input.payloads[1].data) == (b'"add"', b"[1,8]") and list({8, 1}) == [8, 1]

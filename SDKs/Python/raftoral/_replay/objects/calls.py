@@ -9,7 +9,7 @@ from ..._wire import schema as pb
 from ..._wire import values
 from ..._wire.failures import ending, error_of
 from ..._wire.messages import command, duration
-from ..._wire.names import KEYS_HEADER, METHOD_HEADER, SAGA_HEADER
+from ..._wire.names import KEYS_HEADER, METHOD_HEADER, NOTES_KEY, SAGA_HEADER
 from ..._wire.object_ids import Callee
 from ..._wire.rules import STRICT
 from ..definitions import Definition
@@ -105,7 +105,11 @@ def prepare_call(
         raise error_of(RunFailed, title, ending("Deadlock", reason))
     try:
         packed = STRICT.pack_arguments(method._parameters, args, kwargs, what := f"the input of {title}")
-        run.host.check_payload(whole := callee.input(packed), what)
+        # A node compares the bytes of inputs. An iterator cannot be written again.
+        noted = b"".join(payload.metadata.get(NOTES_KEY, b"") for payload in packed.payloads)
+        is_unordered = b'set",' in noted and b'"Iterator",' not in noted
+        whole = callee.input(STRICT.sorting.pack_arguments(method._parameters, args, kwargs, what) if is_unordered else packed)
+        run.host.check_payload(whole, what)
     except Exception as error:  # noqa: BLE001
         run.stall(error)
     given = identity(method._parameters, args, kwargs, packed)

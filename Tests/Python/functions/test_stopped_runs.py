@@ -114,7 +114,8 @@ def test_a_repair_continues_from_before_the_timeout_unless_the_run_has_compensat
     result(repaired)
     assert site.done == ["pack", "ship"]
 
-    assert failure(run := site.start("buy", timeout=3)).type == "TimedOut"
+    run = site.start("buy", timeout=3)
+    assert failure(run).type == "TimedOut"
     code, _, error = site.processes.run("workflow", "repair", run.id, "--yes", "--allow-repeats", "--address", site.address)
     assert code == 1 and "A saga has compensated" in error
     assert site.done[2:] == ["charge", "refund"]

@@ -19,10 +19,16 @@ PHASES, EVENTS = [str(phase) for phase in phases.Phase], typing.get_args(phases.
 ENDS = "return", "doubt", "throw"
 
 
+def transition(phase, event):
+    (machine := phases.Machine()).phase = phases.Phase(phase)
+    action = machine.advance(event)
+    return machine.phase, action
+
+
 def answers(language, name, questions):
     """Calls a function of the SDK's module `phases` with each list of arguments."""
     if language == "python":
-        return [getattr(phases, name)(*arguments) for arguments in questions]
+        return [{"transition": transition, "patience": phases.patience}[name](*arguments) for arguments in questions]
     script = f"""const ask = require("./SDKs/TypeScript/dist/worker/phases").{name};
         const seconds = (span) => (span === Infinity ? span : span / 1000);
         const write = (answer) => (Array.isArray(answer) ? JSON.stringify([answer[0], answer[1]]) : seconds(answer));

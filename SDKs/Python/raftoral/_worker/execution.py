@@ -18,7 +18,7 @@ from .attempt import Attempt, Middleware, current
 from .emitter import Emitter
 from .lease import Lease
 from .mistakes import Arguments
-from .phases import Abortion, Action, Event, Phase, patience, transition
+from .phases import Abortion, Event, Machine, Phase, patience
 from .threads import Threads
 
 _STATE_REMEDY = (
@@ -53,9 +53,8 @@ class Pool(Protocol):
     def forget(self, execution: "Execution") -> None: ...
 
 
-class Execution:
+class Execution(Machine):
     step: Step
-    phase = Phase.WAITING
     # The first reason to stop, and when the report no longer waits for the body.
     abortion: Abortion | None = None
     abandon_at = math.inf
@@ -81,10 +80,6 @@ class Execution:
 
     def __str__(self) -> str:
         return f"attempt {self.task.attempt} of {self.task.activity_id} in {self.task.workflow_execution.workflow_id!r}"
-
-    def advance(self, event: Event) -> Action | None:
-        self.phase, action = transition(self.phase, event)
-        return action
 
     def refuse(self, error: BaseException) -> None:
         """Its step is not found. Another worker, or this one after a rollback, may have the right code."""

@@ -68,9 +68,13 @@ _TRANSITIONS: dict[Phase, dict[Event, tuple[Phase, Action | None]]] = {
 }
 
 
-def transition(phase: Phase, event: Event) -> tuple[Phase, Action | None]:
-    """An event that the table lacks has lost a race, and changes nothing."""
-    return _TRANSITIONS[phase].get(event) or (phase, None)
+class Machine:
+    phase = Phase.WAITING
+
+    def advance(self, event: Event) -> Action | None:
+        """An event that the table lacks has lost a race, and changes nothing."""
+        self.phase, action = _TRANSITIONS[self.phase].get(event) or (self.phase, None)
+        return action
 
 
 def patience(reason: Abortion, is_awaited: bool) -> float:

@@ -140,6 +140,11 @@ test("a child has its delay in a header, and stalls where it would start early",
   equal(take(run.all("startChildWorkflowExecutionInitiated")[0].header.fields["raftoral-delay"]), 3_600_000);
 });
 
+test("a child takes neither a signal nor the id of one", async () => {
+  for (const options of [{ signal: ["go", 1] }, { signalId: "go-1" }])
+    match(await play((ctx) => ctx.child(other.options(options))), /cannot start with a signal/);
+});
+
 /** The attempts and the choice that the server gets for a step. */
 async function policy(options, abilities, appOptions) {
   const run = new OneRun();

@@ -182,8 +182,8 @@ class RunContext implements Context {
       run.refuse("a child is what app.function or app.remote returns, or method.of(key): run other code with ctx.step");
     const control = run.nextId(`child ${fn.name}`);
     // The parent's own id would grow with each generation. A reset starts a child with a generated id again.
-    const { id = `${fn.name}-${uuid5(run.originalId, control)}`, reuse = !fn.chosen.id, delay, signal } = fn.chosen;
-    if (signal) run.refuse("a child cannot start with a signal: send that with ctx.send after its start");
+    const { id = `${fn.name}-${uuid5(run.originalId, control)}`, reuse = !fn.chosen.id, delay } = fn.chosen;
+    if (fn.chosen.signal ?? fn.chosen.signalId) run.refuse("a child cannot start with a signal: call ctx.send after its start");
     if (delay)
       run.require("delaysChildren", `this server cannot delay the child ${fn.name}: upgrade it, or let the child sleep first`);
     const input = run.store(args, `the input of ${fn.name}`);

@@ -2,7 +2,7 @@
 
 import { types } from "node:util";
 import { Unfit, Unstorable, UsageError } from "../errors";
-import type { Logger, Schema, Validation } from "../options";
+import type { Schema, Validation } from "../options";
 import { Format, NEWEST_FORMAT } from "./formats";
 import { CircularReference, type Form, isPlain, ownBuffer, type Path, parse, pathText, Writer } from "./json";
 import { NOTES_KEY, SEALED_NOTES_KEY } from "./names";
@@ -70,7 +70,7 @@ export function issueText({ message, path }: { message: string; path?: readonly 
 
 export class Rules extends Format {
   /** Throws `Unstorable`. */
-  pack(values: readonly unknown[], what: string, _logger?: Logger): Payloads {
+  pack(values: readonly unknown[], what: string): Payloads {
     return this.hasNotes ? { payloads: values.map((value) => this.put(value, what)) } : pack(...values);
   }
 
@@ -92,7 +92,7 @@ export class Rules extends Format {
       throw new Unstorable(`${what} cannot be stored: ${reason}. ${remedy}`);
     }
     if (writer.loss && this.refusesLosses) {
-      throw new Unstorable(`${what} cannot be stored in a strict app: ${writer.loss}. Copy what you need into a plain object`);
+      throw new Unstorable(`${what} cannot be stored: ${writer.loss}. Copy what you need into a plain object`);
     }
     return noted(JSON_PLAIN(Buffer.from(text)), writer.forms);
   }

@@ -27,8 +27,8 @@ export class StepAttempt implements Attempt {
     return (
       keyOf(this.#step.run.originalId, identity) ??
       this.#lackKey(
-        `${identity.place} has no key, because only the first step of a name has one without an id. Say what each such ` +
-          "step acts on, as in ctx.step(name, body, { id: item.id }), deploy that, and run 'raftoral step retry'",
+        `${identity.place} has no key: only the first step of a name has one without an id. ` +
+          "Give each such step the option { id: item.id }, deploy that, and run 'raftoral step retry'",
       )
     );
   }

@@ -53,7 +53,7 @@ export function limitsOf(run: Run): Limits {
 }
 
 function checkedItems(run: Run, fn: Startable, items: Iterable<unknown>, limit: number): unknown[] {
-  const unfit = (["id", "reuse", "delay", "signal"] as const).find((name) => fn.chosen[name] !== undefined);
+  const unfit = (["id", "reuse", "delay", "signal", "signalId"] as const).find((name) => fn.chosen[name] !== undefined);
   if (unfit) run.refuse(`the function of a map cannot have the option ${unfit}: remove it`);
   if (!Number.isInteger(limit) || limit < 1 || limit > LIMIT_MAX)
     run.refuse(`the limit of a map is ${limit}, and must be a whole number from 1 to ${LIMIT_MAX}`);

@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import { setTimeout as sleep } from "node:timers/promises";
 import { App, signal } from "raftoral";
 
-const app = new App("node-agent", { strict: true });
+const app = new App("node-agent");
 const approval = signal("approval");
 const buy = app.remote<[item: string], string>("buy", { queue: "orders" });
 
@@ -34,7 +34,7 @@ async function respond(request: IncomingMessage, response: ServerResponse): Prom
   if (request.method === "POST" && pathname === "/ask") {
     await answer.options({ id: run.id }).start(searchParams.get("question") ?? "");
   } else if (request.method === "POST" && pathname === "/approve") {
-    await run.signal(approval);
+    await run.signal(approval, undefined, { id: "approval" });
     response.setHeader("content-type", "application/json").write(JSON.stringify(await run.result()));
   } else if (pathname === "/stream") {
     const closed = new AbortController();

@@ -1,7 +1,7 @@
 // Kill this program after it has charged, and start it again: it ships, and does not charge twice.
 import { App } from "raftoral";
 
-const app = new App("node-orders", { strict: true });
+const app = new App("node-orders");
 
 const buy = app.function("buy", async (ctx, item: string) => {
   await ctx.step("charge", () => console.log("charged for", item));

@@ -4,7 +4,7 @@ import asyncio
 
 import raftoral
 
-app = raftoral.App("orders", strict=True)
+app = raftoral.App("orders")
 
 
 def charge(item: str) -> None:

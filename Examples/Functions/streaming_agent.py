@@ -9,7 +9,7 @@ import raftoral
 from fastapi import FastAPI, Request
 from fastapi.responses import FileResponse, StreamingResponse
 
-app = raftoral.App("agent", strict=True)
+app = raftoral.App("agent")
 api = FastAPI(lifespan=lambda _: app.serve())
 
 
@@ -55,5 +55,5 @@ async def stream(id: str, request: Request) -> StreamingResponse:
 
 @api.post("/approve")
 async def approve(id: str) -> str:
-    await answer.handle(id).signal("approval")
+    await answer.handle(id).signal("approval", id="approval")
     return await answer.handle(id).result()

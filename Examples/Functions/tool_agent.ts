@@ -92,13 +92,13 @@ export async function runAgent(ctx: Context, agent: Agent, messages: Message[]):
     // After a reset the model may choose other calls, so keys and approvals follow from the arguments.
     const digest = createHash("sha256").update(`${runId} ${name} ${input}`).digest("hex").slice(0, 16);
     counts.set(digest, (counts.get(digest) ?? 0) + 1);
-    const id = `${name}-${digest}-${counts.get(digest)}`;
+    const id = `${digest}-${counts.get(digest)}`;
     if (tool.needsApproval && (await agent.approve(ctx, { id, name, arguments: input })) !== true) return "The call was denied.";
-    return await ctx.step(id, (attempt) => tool.run(JSON.parse(input), attempt));
+    return await ctx.step(`tool ${name}`, (attempt) => tool.run(JSON.parse(input), attempt), { id });
   }
 
   for (let turn = 1; turn <= TURN_COUNT_MAX; turn++) {
-    const reply = await ctx.step(`model-${runId}-${turn}`, (attempt) => complete(agent, messages, attempt));
+    const reply = await ctx.step("model", (attempt) => complete(agent, messages, attempt));
     messages.push(reply);
     if (!reply.tool_calls) return reply.content;
     const results = reply.tool_calls.map(async (call) => ({

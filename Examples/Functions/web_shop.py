@@ -8,7 +8,7 @@ import raftoral
 from fastapi import FastAPI, HTTPException
 from pydantic import BaseModel
 
-app = raftoral.App("shop", strict=True)
+app = raftoral.App("shop")
 api = FastAPI(lifespan=lambda _: app.serve())
 
 
@@ -47,14 +47,19 @@ async def buy(ctx: raftoral.Context, order: Order) -> str:
 
 @api.put("/orders/{id}")
 async def place(id: str, order: Order) -> None:
-    await buy.options(id=id).start(order)
+    try:
+        await buy.options(id=id).start(order)
+    except raftoral.IdInUse:
+        raise HTTPException(409, "another order has this id") from None
 
 
 @api.post("/orders/{id}/approval")
 async def decide(id: str, approved: bool) -> str:
     try:
-        await buy.handle(id).signal("approval", approved)
+        await buy.handle(id).signal("approval", approved, id="approval")
         return await buy.handle(id).result()
+    except raftoral.IdInUse:
+        raise HTTPException(409, "this order already has another decision") from None
     except raftoral.RunFailed as error:
         raise HTTPException(409, error.message) from None
     except raftoral.CallError as error:

@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import raftoral
 
-app = raftoral.App("store", strict=True)
+app = raftoral.App("store")
 CARRIERS = {"US": "UPS", "DE": "DHL"}
 
 

@@ -7,7 +7,7 @@ const { readFileSync } = require("node:fs");
 const { test } = require("node:test");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { transpile } = require("/usr/share/nodejs/typescript");
-const { App } = require("raftoral");
+const { App, IdInUse } = require("raftoral");
 const { serve } = require("raftoral/testing");
 
 // `make check` checks the types, which takes much longer than removing them.
@@ -61,6 +61,16 @@ test("a charge whose response is lost acts once", async (t) => {
   equal(effects(), ["charged 900", "charged 5", "charged 5"]);
 });
 
+test("a step waits as long as its service asks", async (t) => {
+  const { app, convert } = example("steps");
+  t.mock.method(bank, "exchangeRate", async () => ({ status: 429, retryAfterSeconds: 7200 }), { times: 1 });
+  await served(t, app);
+  const run = await convert.start(450, "NOK");
+  equal(await run.result(), 900);
+  const { started, ended } = await run.describe();
+  ok(ended - started >= 7_200_000);
+});
+
 test("steps fall back, fail and repeat their values", async (t) => {
   const { app, deliveryTime, takeStock, followUp } = example("steps");
   await served(t, app);
@@ -89,6 +99,8 @@ test("messages reach their workflows", async (t) => {
   const approved = await purchase.start(900);
   await approve(approved.id);
   equal(await approved.result(), "receipt for 900");
+  await approve(approved.id);
+  await rejects(approved.signal("approval", false, { id: "approval" }), IdInUse);
   const withdrawn = await purchase.start(1);
   await withdraw.start(withdrawn.id);
   await rejects(withdrawn.result(), { type: "Cancelled" });
@@ -107,7 +119,8 @@ test("a card keeps its points when it continues as new", async (t) => {
   await served(t, app, { namespace: "short" });
   const card = loyaltyCard.handle("card-ada");
   for (let total = 1; total <= 20; total++) {
-    await earn("ada", 1);
+    await earn("ada", `order-${total}`, 1);
+    await earn("ada", "order-1", 1);
     equal(await card.query("points"), total);
   }
   await card.terminate();
@@ -119,6 +132,8 @@ test("parallel work and children complete", async (t) => {
   await served(t, app, { namespace: "default" });
   equal(await result(fulfill.options({ id: "f" }), ["pen", "ink"]), ["reservation of pen", "reservation of ink"]);
   await askForReview.handle("review-f").result();
+  const { started, ended } = await askForReview.handle("review-f").describe();
+  ok(ended - started >= 14 * 86_400_000);
   equal(effects().sort(), ["mailed please review f", "reserved ink", "reserved pen"]);
   const run = await track.options({ signal: ["collected", null] }).start();
   await run.signal("delivered");
@@ -130,7 +145,7 @@ test("parallel work and children complete", async (t) => {
 });
 
 test("a saga compensates unless it succeeds or is terminated", async (t) => {
-  const { app, checkout, hold, cancelOrder, abandonOrder } = example("sagas");
+  const { app, checkout, hold, orderWithinADay, cancelOrder, abandonOrder } = example("sagas");
   const environment = await served(t, [app, example("parallel").app]);
   const waiting = async () => {
     const run = await checkout.start(["pen", "ink"], 900);
@@ -146,6 +161,8 @@ test("a saga compensates unless it succeeds or is terminated", async (t) => {
   await rejects(refused.result(), /not approved/);
   equal(effects(), UNDONE);
   equal([await cancelOrder((await waiting()).id), effects()], ["Cancelled", UNDONE]);
+  await rejects(orderWithinADay(["pen", "ink"], 900), { type: "TimedOut" });
+  equal(effects(), [...DONE, ...UNDONE]);
   await abandonOrder((await waiting()).id);
   await rejects(result(hold, "pen"), { type: "TimedOut" });
   equal(effects(), ["reserved pen", "released pen"]);
@@ -170,7 +187,7 @@ test("a reader drops a failed attempt, and resumes", async (t) => {
 
 test("only new orders take the patch of a new build", async (t) => {
   const { app, order, checkReplay } = example("changes");
-  const former = new App("orders", { onMaxAttempts: "pause" });
+  const former = new App("orders");
   const formerOrder = former.function("order", async (ctx, cents) => {
     await ctx.step("charge", ({ key }) => bank.charge(cents, { idempotencyKey: key }));
     await ctx.receive("packed", { timeout: "1h" });

@@ -13,7 +13,7 @@ from pydantic_ai import Agent, ModelRetry
 from raftoral.pydantic_ai import ToolCall, durable
 
 PRICES = {1: 1900, 2: 4500, 3: 700}
-app = raftoral.App("support", strict=True)
+app = raftoral.App("support")
 agent = Agent(os.environ.get("MODEL") or scripted_model.model, instructions="Look an order up before you refund it.")
 
 

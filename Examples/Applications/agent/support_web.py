@@ -20,6 +20,11 @@ async def refuse(_: Request, error: raftoral.CallError) -> JSONResponse:
     return JSONResponse({"detail": error.message}, 404 if error.code == "NOT_FOUND" else 503)
 
 
+@api.exception_handler(raftoral.IdInUse)
+async def conflict(_: Request, error: raftoral.IdInUse) -> JSONResponse:
+    return JSONResponse({"detail": str(error)}, 409)
+
+
 @api.get("/")
 async def page() -> FileResponse:
     return FileResponse(Path(__file__).with_name("page.html"))
@@ -51,5 +56,5 @@ async def stream(id: UUID, request: Request) -> StreamingResponse:
 
 @api.put("/questions/{id}/approvals/{call}")
 async def decide(id: UUID, call: UUID, is_approved: Annotated[bool, Body()]) -> None:
-    """Only the first decision on a call counts."""
-    await answer.handle(str(id)).signal(f"approval-{call}", is_approved)
+    """The signal's id makes a repeated request harmless, and refuses the opposite decision."""
+    await answer.handle(str(id)).signal(f"approval-{call}", is_approved, id=str(call))

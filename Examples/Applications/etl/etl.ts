@@ -4,7 +4,7 @@ import { App, Failed } from "raftoral";
 import { downloadSales, listShops, replaceTable } from "./systems";
 
 // Values of a few MB convert quickly, so another worker can take over sooner than by the default for a store.
-export const app = new App("etl", { strict: true, lease: "10s" });
+export const app = new App("etl", { lease: "10s" });
 // An export is too large for a history, so it goes to this folder.
 export const store = `${process.env.DATA}/store`;
 // The vendor allows 2 requests a second, however many workers there are.

@@ -9,7 +9,7 @@ from fastapi import FastAPI, Request
 from fastapi.responses import FileResponse, JSONResponse
 from pydantic import BaseModel, Field
 
-app = raftoral.App("shop", strict=True)
+app = raftoral.App("shop")
 api = FastAPI(lifespan=lambda _: app.serve(lazy=True))
 
 
@@ -55,7 +55,8 @@ async def show(id: str) -> raftoral.RunDescription:
 
 @api.post("/orders/{id}/approval")
 async def decide(id: str, approved: bool) -> None:
-    await buy.handle(id).signal("approval", approved)
+    """The signal's id makes a repeated request harmless, and refuses the opposite decision."""
+    await buy.handle(id).signal("approval", approved, id="approval")
 
 
 @api.post("/orders/{id}/retry")
@@ -71,6 +72,11 @@ async def subscribe(customer: str) -> None:
 @api.get("/")
 async def home() -> FileResponse:
     return FileResponse(Path(__file__).with_name("orders.html"))
+
+
+@api.exception_handler(raftoral.IdInUse)
+async def refuse(_: Request, error: raftoral.IdInUse) -> JSONResponse:
+    return JSONResponse({"detail": str(error)}, 409)
 
 
 @api.exception_handler(raftoral.UsageError)

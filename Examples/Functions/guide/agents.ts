@@ -4,7 +4,7 @@ import { App } from "raftoral";
 import { type Agent, runAgent, type Tool } from "../tool_agent";
 import { bank, sendMail } from "./services";
 
-export const app = new App("assistant", { strict: true });
+export const app = new App("assistant");
 
 const charge: Tool = {
   description: "Charges the customer.",
@@ -20,7 +20,7 @@ const agent: Agent = {
   model: { url: process.env.OPENAI_BASE_URL ?? "", key: process.env.OPENAI_API_KEY ?? "", name: "gpt-5" },
   tools: new Map([["charge", charge]]),
   async approve(ctx, call) {
-    await ctx.step(`ask-${call.id}`, () => sendMail(`Allow ${call.name} ${call.arguments}? ${call.id}`));
+    await ctx.step("ask", () => sendMail(`Allow ${call.name} ${call.arguments}? ${call.id}`), { id: call.id });
     return await ctx.receive<boolean>(`approval-${call.id}`, { timeout: "3d", default: false });
   },
 };

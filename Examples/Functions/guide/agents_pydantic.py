@@ -9,7 +9,7 @@ from raftoral.pydantic_ai import ToolCall, durable
 
 from .services import bank, send_mail, warehouse
 
-app = raftoral.App("assistant", strict=True)
+app = raftoral.App("assistant")
 agent = Agent("openai:gpt-5", instructions="Help our customers.")
 
 
@@ -26,7 +26,7 @@ def charge(cents: int) -> str:
 @app.function
 async def assist(ctx: raftoral.Context, question: str) -> str:
     async def approve(call: ToolCall) -> bool:
-        await ctx.options(name=f"ask-{call.id}").step(send_mail, f"Allow {call.name} {call.arguments}? {call.id}")
+        await ctx.options(id=call.id).step(send_mail, f"Allow {call.name} {call.arguments}? {call.id}")
         return await ctx.receive(f"approval-{call.id}", bool, timeout=timedelta(days=3), default=False)
 
     result = await durable(ctx, agent, approve=approve, tool_options={"charge": {"timeout": 30}}).run(question)
@@ -42,7 +42,7 @@ class Cart:
 async def reserve(run: RunContext[Cart], item: str) -> list[str]:
     if item not in run.deps.items:
         run.deps.items.append(item)
-        await run.deps.ctx.options(name=f"reserve-{item}").step(warehouse.reserve, item)
+        await run.deps.ctx.options(id=item).step(warehouse.reserve, item)
     return list(run.deps.items)
 
 

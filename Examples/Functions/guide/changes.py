@@ -5,7 +5,7 @@ import raftoral
 from .services import send_mail
 from .steps import charge
 
-app = raftoral.App("orders", build="1.1", strict=True)
+app = raftoral.App("orders", build="1.1")
 
 
 @app.function

@@ -4,7 +4,7 @@ import { App, type Context } from "raftoral";
 import { replay } from "raftoral/testing";
 import { bank, sendMail } from "./services";
 
-export const app = new App("orders", { build: "1.1", strict: true });
+export const app = new App("orders", { build: "1.1" });
 
 export const order = app.function("order", async (ctx, cents: number) => {
   const receipt = await ctx.step("charge", ({ key }) => bank.charge(cents, { idempotencyKey: key }));

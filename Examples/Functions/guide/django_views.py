@@ -13,4 +13,4 @@ def place(order_id: str, cents: int) -> None:
 
 
 def approve(order_id: str) -> None:
-    client(app).handle(purchase, order_id).signal("approval", True)
+    client(app).handle(purchase, order_id).signal("approval", True, id="approval")

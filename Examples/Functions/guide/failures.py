@@ -2,7 +2,7 @@
 
 import raftoral
 
-app = raftoral.App("cards", strict=True)
+app = raftoral.App("cards")
 
 
 class CardDeclined(raftoral.Failed):

@@ -2,7 +2,7 @@
 
 import { App, type Store } from "raftoral";
 
-const app = new App("scans", { strict: true });
+const app = new App("scans");
 
 const archive = app.function("archive", (ctx, pages: number) => ctx.step("scan", () => Buffer.alloc(pages * 1_000_000)));
 

@@ -3,7 +3,7 @@
 import raftoral
 from raftoral import Context
 
-app = raftoral.App("scans", strict=True)
+app = raftoral.App("scans")
 
 
 def scan(pages: int) -> bytes:

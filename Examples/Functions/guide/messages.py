@@ -7,7 +7,7 @@ import raftoral
 
 from .steps import charge
 
-app = raftoral.App("approvals", strict=True)
+app = raftoral.App("approvals")
 
 
 @app.function
@@ -18,7 +18,7 @@ async def purchase(ctx: raftoral.Context, cents: int) -> str:
 
 
 async def approve(purchase_id: str) -> None:
-    await purchase.handle(purchase_id).signal("approval", True)
+    await purchase.handle(purchase_id).signal("approval", True, id="approval")
 
 
 @app.function
@@ -69,5 +69,5 @@ async def loyalty_card(ctx: raftoral.Context, points: int) -> None:
     ctx.continue_as_new(points)
 
 
-async def earn(customer: str, points: int) -> None:
-    await loyalty_card.options(id=f"card-{customer}", signal=("earned", points)).start(0)
+async def earn(customer: str, order_id: str, points: int) -> None:
+    await loyalty_card.options(id=f"card-{customer}", signal=("earned", points), signal_id=order_id).start(0)

@@ -4,7 +4,7 @@ import { strict as assert } from "node:assert";
 import { App, type Context, Failed, signal } from "raftoral";
 import { bank } from "./services";
 
-export const app = new App("approvals", { strict: true });
+export const app = new App("approvals");
 
 export const approval = signal<boolean>("approval");
 
@@ -14,7 +14,7 @@ export const purchase = app.function("purchase", async (ctx, cents: number) => {
 });
 
 export async function approve(purchaseId: string): Promise<void> {
-  await purchase.handle(purchaseId).signal(approval, true);
+  await purchase.handle(purchaseId).signal(approval, true, { id: "approval" });
 }
 
 export const review = app.function("review", async (ctx, purchaseId: string, cents: number) => {
@@ -58,6 +58,6 @@ export const loyaltyCard = app.function("loyaltyCard", async (ctx, points: numbe
   return ctx.continueAsNew(points);
 });
 
-export async function earn(customer: string, points: number): Promise<void> {
-  await loyaltyCard.options({ id: `card-${customer}`, signal: [earned, points] }).start(0);
+export async function earn(customer: string, orderId: string, points: number): Promise<void> {
+  await loyaltyCard.options({ id: `card-${customer}`, signal: [earned, points], signalId: orderId }).start(0);
 }

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import raftoral
 
-app = raftoral.App("bank", strict=True)
+app = raftoral.App("bank")
 
 
 @dataclass
@@ -44,7 +44,7 @@ async def close(ctx: raftoral.ObjectContext[Balance]) -> None:
         await ctx.start_child(close.of(ctx.key).options(delay=86_400))
 
 
-shop = raftoral.App("shop", strict=True)
+shop = raftoral.App("shop")
 bank = shop.remote_object("Account", queue="bank", type=Balance)
 credit = bank.remote_method("add", type=int)
 

@@ -2,7 +2,7 @@
 
 import { App, Failed } from "raftoral";
 
-export const app = new App("bank", { strict: true });
+export const app = new App("bank");
 
 export const accounts = app.object("Account", () => ({ cents: 0 })); // the state of a new key
 
@@ -32,7 +32,7 @@ export const close = accounts.method("close", async (ctx): Promise<void> => {
   else await ctx.startChild(close.of(ctx.key).options({ delay: "24h" }));
 });
 
-export const shop = new App("shop", { strict: true });
+export const shop = new App("shop");
 const bank = shop.remoteObject("Account", { queue: "bank", initial: () => ({ cents: 0 }) });
 const credit = bank.remoteMethod<[cents: number], number>("add");
 

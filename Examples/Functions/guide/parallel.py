@@ -7,12 +7,12 @@ import raftoral
 
 from .services import send_mail, warehouse
 
-app = raftoral.App("fulfillment", strict=True)
+app = raftoral.App("fulfillment")
 
 
 @app.function
 async def reserve_all(ctx: raftoral.Context, items: list[str]) -> list[str]:
-    steps = [ctx.options(name=f"reserve-{item}").step(warehouse.reserve, item) for item in items]
+    steps = [ctx.options(id=item).step(warehouse.reserve, item) for item in items]
     return await asyncio.gather(*steps)
 
 
@@ -39,14 +39,13 @@ async def track(ctx: raftoral.Context) -> str:
 
 @app.function
 async def ask_for_review(ctx: raftoral.Context, order_id: str) -> None:
-    await ctx.sleep(timedelta(days=14))
     await ctx.step(send_mail, f"please review {order_id}")
 
 
 @app.function
 async def fulfill(ctx: raftoral.Context, items: list[str]) -> list[str]:
     reservations = await ctx.child(reserve_all, items)
-    await ctx.start_child(ask_for_review.options(id=f"review-{ctx.id}"), ctx.id)
+    await ctx.start_child(ask_for_review.options(id=f"review-{ctx.id}", delay=timedelta(days=14)), ctx.id)
     return reservations
 
 

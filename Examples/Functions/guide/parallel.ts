@@ -3,10 +3,10 @@
 import { App, type Context } from "raftoral";
 import { sendMail, warehouse } from "./services";
 
-export const app = new App("fulfillment", { strict: true });
+export const app = new App("fulfillment");
 
 export const reserveAll = app.function("reserveAll", async (ctx, items: string[]) => {
-  const steps = items.map((item) => ctx.step(`reserve-${item}`, () => warehouse.reserve(item)));
+  const steps = items.map((item) => ctx.step("reserve", () => warehouse.reserve(item), { id: item }));
   return await Promise.all(steps);
 });
 
@@ -29,7 +29,7 @@ export const reserveInTime = app.function("reserveInTime", async (ctx, items: st
   const reserve = async (ctx: Context): Promise<string> => {
     try {
       for (const item of items) {
-        await ctx.step(`reserve-${item}`, () => warehouse.reserve(item)).catch(() => ctx.throwIfCancelled());
+        await ctx.step("reserve", () => warehouse.reserve(item), { id: item }).catch(() => ctx.throwIfCancelled());
       }
       return "tried all";
     } finally {
@@ -40,13 +40,12 @@ export const reserveInTime = app.function("reserveInTime", async (ctx, items: st
 });
 
 export const askForReview = app.function("askForReview", async (ctx, orderId: string) => {
-  await ctx.sleep("14d");
   await ctx.step("mail", () => sendMail(`please review ${orderId}`));
 });
 
 export const fulfill = app.function("fulfill", async (ctx, items: string[]) => {
   const reservations = await ctx.child(reserveAll, items);
-  await ctx.startChild(askForReview.options({ id: `review-${ctx.id}` }), ctx.id);
+  await ctx.startChild(askForReview.options({ id: `review-${ctx.id}`, delay: "14d" }), ctx.id);
   return reservations;
 });
 

@@ -10,7 +10,7 @@ from raftoral import Payload
 from .services import send_mail
 from .steps import charge
 
-app = raftoral.App("shop", strict=True)
+app = raftoral.App("shop")
 logger = logging.getLogger("shop")
 
 

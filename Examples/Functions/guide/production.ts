@@ -6,7 +6,7 @@ import { deflateSync, inflateSync } from "node:zlib";
 import { App, type Codec, type Handle, type Middleware } from "raftoral";
 import { bank, sendMail } from "./services";
 
-export const app = new App("shop", { strict: true });
+export const app = new App("shop");
 
 export const buy = app.function("buy", async (ctx, customer: string, cents: number) => {
   ctx.setAttributes({ Customer: customer });

@@ -4,7 +4,7 @@ import raftoral
 
 from .services import send_mail, warehouse
 
-app = raftoral.App("reports", strict=True)
+app = raftoral.App("reports")
 
 
 @app.function(key=lambda customer, shelf: customer, limit=50, limit_per_key=2)

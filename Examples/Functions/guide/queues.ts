@@ -3,7 +3,7 @@
 import { App, type Connection } from "raftoral";
 import { sendMail, warehouse } from "./services";
 
-export const app = new App("reports", { strict: true });
+export const app = new App("reports");
 
 export const report = app.function(
   "report",

@@ -4,7 +4,7 @@ import raftoral
 
 from .services import send_mail
 
-app = raftoral.App("reports", strict=True)
+app = raftoral.App("reports")
 
 
 @app.function

@@ -3,7 +3,7 @@
 import { App } from "raftoral";
 import { sendMail } from "./services";
 
-export const app = new App("reports", { strict: true });
+export const app = new App("reports");
 
 export const report = app.function("report", async (ctx, readers: string[]) => {
   for (const [index, reader] of readers.entries()) {

@@ -1,5 +1,6 @@
 """The examples of docs/functions/sagas.md."""
 
+from datetime import timedelta
 from functools import partial
 
 import raftoral
@@ -8,7 +9,7 @@ from .parallel import reserve_all
 from .services import bank, warehouse
 from .steps import charge
 
-app = raftoral.App("checkouts", strict=True)
+app = raftoral.App("checkouts")
 
 
 def release(item: str, reservation: str | None = None) -> None:
@@ -23,7 +24,7 @@ def refund(receipt: str | None) -> None:
 async def checkout(ctx: raftoral.Context, items: list[str], cents: int) -> str:
     async with ctx.saga() as saga:
         for item in items:
-            await saga.options(name=f"reserve-{item}", undo=partial(release, item)).step(warehouse.reserve, item)
+            await saga.options(id=item, undo=partial(release, item)).step(warehouse.reserve, item)
         receipt = await saga.options(undo=refund).step(charge, cents)
         if not await ctx.receive("approval", bool):
             raise raftoral.Failed("not approved")
@@ -36,6 +37,11 @@ async def hold(ctx: raftoral.Context, item: str) -> None:
         undo.options(attempts=20)(release, item)
         await ctx.child(reserve_all, [item])
         await ctx.receive("collected", timeout=3600)
+
+
+async def order_within_a_day(items: list[str], cents: int) -> str:
+    run = await checkout.options(timeout=timedelta(days=1)).start(items, cents)
+    return await run.result()  # after a day: refunds, releases, and then raises RunFailed
 
 
 async def cancel_order(order_id: str) -> str:

@@ -6,12 +6,12 @@ import { approval } from "./messages";
 import { reserveAll } from "./parallel";
 import { bank, warehouse } from "./services";
 
-export const app = new App("checkouts", { strict: true });
+export const app = new App("checkouts");
 
 export const checkout = app.function("checkout", async (ctx, items: string[], cents: number) => {
   return await ctx.saga(async (ctx) => {
     for (const item of items) {
-      await ctx.step(`reserve-${item}`, () => warehouse.reserve(item), { undo: () => warehouse.release(item) });
+      await ctx.step("reserve", () => warehouse.reserve(item), { id: item, undo: () => warehouse.release(item) });
     }
     const receipt = await ctx.step("charge", ({ key }) => bank.charge(cents, { idempotencyKey: key }), {
       undo: ({ undoneKey }, _receipt) => bank.refund({ chargeKey: undoneKey }),
@@ -28,6 +28,11 @@ export const hold = app.function("hold", async (ctx, item: string) => {
     await ctx.receive("collected", { timeout: "1h" });
   });
 });
+
+export async function orderWithinADay(items: string[], cents: number): Promise<string> {
+  const run = await checkout.options({ timeout: "1d" }).start(items, cents);
+  return await run.result(); // after a day: refunds, releases, and then throws RunFailed
+}
 
 export async function cancelOrder(orderId: string): Promise<string> {
   const run = checkout.handle(orderId);

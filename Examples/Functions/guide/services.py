@@ -1,8 +1,16 @@
 """Stand-ins for the services that the examples call. They list their effects in `journal`."""
 
 from collections.abc import AsyncIterator
+from dataclasses import dataclass
 
 journal: list[str] = []
+
+
+@dataclass
+class RateResponse:
+    status: int
+    rate: float = 0
+    retry_after_seconds: int = 0
 
 
 class Bank:
@@ -21,6 +29,9 @@ class Bank:
             if cents := self.charges.get(charge_key):
                 journal.append(f"refunded {cents}")
             self.charges[charge_key] = 0
+
+    def exchange_rate(self, currency: str) -> RateResponse:
+        return RateResponse(200, rate=2)
 
 
 class Warehouse:

@@ -17,6 +17,10 @@ export const bank = {
     if (charges.get(chargeKey)) journal.push(`refunded ${charges.get(chargeKey)}`);
     charges.set(chargeKey, 0);
   },
+
+  async exchangeRate(_currency: string): Promise<{ status: number; rate: number; retryAfterSeconds: number }> {
+    return { status: 200, rate: 2, retryAfterSeconds: 0 };
+  },
 };
 
 export const warehouse = {

@@ -6,7 +6,7 @@ import raftoral
 
 from .services import bank, send_mail, warehouse
 
-app = raftoral.App("payments", strict=True)
+app = raftoral.App("payments")
 
 
 def charge(cents: int) -> str:
@@ -22,14 +22,19 @@ async def pay_once() -> None:
     run = await pay.options(id="payment-7").start(900)
     assert await run.result() == "receipt for 900"
 
-    duplicate = await pay.options(id="payment-7").start(500)
-    assert await duplicate.result() == "receipt for 900"
+    repeated = await pay.options(id="payment-7").start(900)
+    assert await repeated.result() == "receipt for 900"
+
+    try:
+        await pay.options(id="payment-7").start(500)
+    except raftoral.IdInUse as error:
+        print(f"{error.id} is another payment")
 
 
 @app.function
 async def pay_invoices(ctx: raftoral.Context, invoices: dict[str, int]) -> None:
     for number, cents in invoices.items():
-        await ctx.options(name=f"charge-{number}").step(charge, cents)
+        await ctx.options(id=number).step(charge, cents)
 
 
 def estimate(country: str) -> int:
@@ -47,6 +52,18 @@ async def delivery_time(ctx: raftoral.Context, country: str) -> str:
         if error.type == "NoDelivery":
             raise
         return "about a week"
+
+
+def fetch_rate(currency: str) -> float:
+    response = bank.exchange_rate(currency)
+    if response.status == 429:
+        raise raftoral.RetryLater("too many requests", delay=response.retry_after_seconds)
+    return response.rate
+
+
+@app.function
+async def convert(ctx: raftoral.Context, cents: int, currency: str) -> int:
+    return round(cents * await ctx.step(fetch_rate, currency))
 
 
 def count(shelves: list[str]) -> int:

@@ -1,10 +1,10 @@
 // The examples of docs/functions/steps.md.
 
 import { strict as assert } from "node:assert";
-import { App, Failed, StepFailed } from "raftoral";
+import { App, Failed, IdInUse, RetryLater, StepFailed } from "raftoral";
 import { bank, sendMail, warehouse } from "./services";
 
-export const app = new App("payments", { strict: true });
+export const app = new App("payments");
 
 export const pay = app.function("pay", async (ctx, cents: number) => {
   return await ctx.step("charge", ({ key }) => bank.charge(cents, { idempotencyKey: key }));
@@ -14,13 +14,15 @@ export async function payOnce(): Promise<void> {
   const run = await pay.options({ id: "payment-7" }).start(900);
   assert.equal(await run.result(), "receipt for 900");
 
-  const duplicate = await pay.options({ id: "payment-7" }).start(500);
-  assert.equal(await duplicate.result(), "receipt for 900");
+  const repeated = await pay.options({ id: "payment-7" }).start(900);
+  assert.equal(await repeated.result(), "receipt for 900");
+
+  await assert.rejects(pay.options({ id: "payment-7" }).start(500), IdInUse);
 }
 
 export const payInvoices = app.function("payInvoices", async (ctx, invoices: Record<string, number>) => {
   for (const [number, cents] of Object.entries(invoices)) {
-    await ctx.step(`charge-${number}`, ({ key }) => bank.charge(cents, { idempotencyKey: key }));
+    await ctx.step("charge", ({ key }) => bank.charge(cents, { idempotencyKey: key }), { id: number });
   }
 });
 
@@ -37,6 +39,16 @@ export const deliveryTime = app.function("deliveryTime", async (ctx, country: st
     if (!(error instanceof StepFailed) || error.type === "NoDelivery") throw error;
     return "about a week";
   }
+});
+
+async function fetchRate(currency: string): Promise<number> {
+  const response = await bank.exchangeRate(currency);
+  if (response.status === 429) throw new RetryLater("too many requests", { delay: `${response.retryAfterSeconds}s` });
+  return response.rate;
+}
+
+export const convert = app.function("convert", async (ctx, cents: number, currency: string) => {
+  return Math.round(cents * (await ctx.step("rate", () => fetchRate(currency))));
 });
 
 export const takeStock = app.function("takeStock", async (ctx, shelves: string[]) => {

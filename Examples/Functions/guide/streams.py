@@ -6,7 +6,7 @@ import raftoral
 
 from .services import model
 
-app = raftoral.App("support", strict=True)
+app = raftoral.App("support")
 
 
 async def write(question: str) -> str:

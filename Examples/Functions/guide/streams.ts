@@ -3,7 +3,7 @@
 import { App } from "raftoral";
 import { model } from "./services";
 
-export const app = new App("support", { strict: true });
+export const app = new App("support");
 
 export const reply = app.function("reply", async (ctx, question: string) => {
   return await ctx.step("write", async ({ emit }) => {

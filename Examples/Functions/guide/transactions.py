@@ -11,7 +11,7 @@ from psycopg.types.json import Jsonb
 
 T = TypeVar("T")
 Database = psycopg.Connection[Any]
-app, logger = raftoral.App("bank", strict=True), logging.getLogger(__name__)
+app, logger = raftoral.App("bank"), logging.getLogger(__name__)
 SCHEMA = """
 CREATE TABLE accounts (name text PRIMARY KEY, cents bigint NOT NULL);
 CREATE TABLE orders (id text PRIMARY KEY, account text NOT NULL, cents bigint NOT NULL);

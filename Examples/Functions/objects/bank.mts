@@ -1,7 +1,7 @@
 // Accounts and transfers. Kill this program at any time, or run it again: each id moves money once.
 import { App, Failed, RunFailed } from "raftoral";
 
-const app = new App("node-bank", { strict: true });
+const app = new App("node-bank");
 
 const accounts = app.object("NodeAccount", () => ({ cents: 0, isOpen: false }));
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import raftoral
 
-app = raftoral.App("bank", strict=True)
+app = raftoral.App("bank")
 
 
 @dataclass

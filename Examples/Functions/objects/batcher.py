@@ -7,7 +7,7 @@ from datetime import timedelta
 
 import raftoral
 
-app = raftoral.App("batcher", strict=True)
+app = raftoral.App("batcher")
 SIZE = 3
 PERIOD = timedelta(seconds=2)
 

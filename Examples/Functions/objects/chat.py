@@ -6,7 +6,7 @@ from datetime import timedelta
 
 import raftoral
 
-app = raftoral.App("chat", strict=True)
+app = raftoral.App("chat")
 IDLE = timedelta(minutes=30)
 # Each call stores the whole state, so it must stay small.
 MESSAGE_COUNT_MAX = 40

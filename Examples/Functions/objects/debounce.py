@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import raftoral
 
-app = raftoral.App("debounce", strict=True)
+app = raftoral.App("debounce")
 
 
 @dataclass

@@ -7,7 +7,7 @@ from datetime import timedelta
 
 import raftoral
 
-app = raftoral.App("events", strict=True)
+app = raftoral.App("events")
 # A wait that begins within this time after its event still gets it.
 KEEP = timedelta(hours=1)
 

@@ -67,8 +67,8 @@ def test_refunds_act_once_through_a_kill_an_outage_and_a_deploy(deployment):
         for order, disturb in enumerate([kill, outage, deploy], 1):
             [call_id] = wait_for("the question for approval", lambda order=order: pending(order))
             disturb()
-            site.http.put(f"{path}/approvals/{call_id}", json=True).raise_for_status()
-            site.http.put(f"{path}/approvals/{call_id}", json=False)
+            answers = [site.http.put(f"{path}/approvals/{call_id}", json=decision).status_code for decision in (True, True, False)]
+            assert answers == [200, 200, 409]
         events = [json.loads(line[6:]) for line in site.http.get(f"{path}/stream").text.splitlines() if line.startswith("data: ")]
         assert "".join(value for _, _, value in events).endswith("Refunded 4500 cents for order 2. | Returned 700 cents for order 3.")
         assert model.turns(question) == [0, 1, 2, 3, 4] and "Be kind." in model.last(question)

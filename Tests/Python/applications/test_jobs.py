@@ -17,7 +17,7 @@ def hold(what, job_id):
     while (DATA / f"hold-{what}-{job_id[:3]}").exists():
         time.sleep(0.05)
 
-app = raftoral.App("reports", strict=True)
+app = raftoral.App("reports")
 '''
 
 
@@ -40,7 +40,7 @@ def test_the_one_command_runs_a_job(deployment):
 
 def test_limits_and_bills_hold_through_a_kill_an_outage_and_a_deploy(deployment):
     site = deployment("jobs")
-    site.edit(FUNCTIONS, 'app = raftoral.App("reports", strict=True)\n', PROBE)
+    site.edit(FUNCTIONS, 'app = raftoral.App("reports")\n', PROBE)
     site.edit(FUNCTIONS, "time.sleep(pages)", "hold('render', job_id)")
     site.edit(FUNCTIONS, "+ cents)\n", "+ cents)\n    hold('billed', job_id)\n")
     site.edit(FUNCTIONS, "minutes=1", "seconds=2")

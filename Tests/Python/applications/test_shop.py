@@ -42,6 +42,7 @@ def test_each_order_is_booked_once_through_a_kill_an_outage_and_a_deploy(deploym
     for id in ids:
         place(shop, id)
     place(shop, "rejected", "grace")
+    assert shop.http.put("/orders/rejected", json={"customer": "eve", "cents": 900}).status_code == 409
 
     first = get(shop, "/orders", customer=CUSTOMER)
     second = get(shop, "/orders", customer=CUSTOMER, after=first["cursor"])
@@ -50,7 +51,9 @@ def test_each_order_is_booked_once_through_a_kill_an_outage_and_a_deploy(deploym
     assert [shop.http.get(path).status_code for path in ("/orders?after=x", "/orders/none")] == [400, 404]
 
     (shop.data / "carrier-down").touch()
-    decide(shop, ids[0])
+    for _ in range(2):
+        decide(shop, ids[0])
+    assert shop.http.post(f"/orders/{ids[0]}/approval", params={"approved": False}).status_code == 409
     [step] = wait_for("the pause", lambda: [step for step in get(shop, f"/orders/{ids[0]}")["steps"] if step["pause"]])
     assert get(shop, f"/orders/{ids[0]}")["steps"][0]["attempt"] > 1
     (shop.data / "carrier-down").unlink()

@@ -10,13 +10,14 @@ import threading
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 from typing import Any
 from unittest import mock
 
 import pytest
 import raftoral
 from guide import changes, messages, objects, parallel, production, runs, sagas, steps, streams
-from guide.services import bank, journal, model, warehouse
+from guide.services import RateResponse, bank, journal, model, warehouse
 from raftoral.testing import serve, serve_blocking
 
 PATIENCE = 120
@@ -63,7 +64,7 @@ async def test_accounts_keep_their_balances() -> None:
 
 
 @in_event_loop
-async def test_a_charge_whose_response_is_lost_acts_once() -> None:
+async def test_a_charge_whose_response_is_lost_acts_once(capsys: pytest.CaptureFixture[str]) -> None:
     async def lose_first_response(attempt: raftoral.Attempt, call_next: Callable[[], Awaitable[object]]) -> object:
         response = await call_next()
         if attempt.number == 1:
@@ -74,6 +75,18 @@ async def test_a_charge_whose_response_is_lost_acts_once() -> None:
         await steps.pay_once()
         await result(steps.pay_invoices, {"a": 5, "b": 5})
     assert effects() == ["charged 900", "charged 5", "charged 5"]
+    assert capsys.readouterr().out == "payment-7 is another payment\n"
+
+
+@in_event_loop
+async def test_a_step_waits_as_long_as_its_service_asks() -> None:
+    responses = [RateResponse(429, retry_after_seconds=7200), RateResponse(200, rate=2)]
+    with mock.patch.object(bank, "exchange_rate", side_effect=responses):
+        async with serve(steps.app):
+            run = await steps.convert.start(450, "NOK")
+            assert await run.result() == 900
+            info = await run.describe()
+    assert info.ended and info.ended - info.started >= timedelta(hours=2)
 
 
 @in_event_loop
@@ -111,6 +124,9 @@ async def test_messages_reach_their_workflows() -> None:
         run = await messages.purchase.start(900)
         await messages.approve(run.id)
         assert await run.result() == "receipt for 900"
+        await messages.approve(run.id)
+        with pytest.raises(raftoral.IdInUse):
+            await run.signal("approval", False, id="approval")
         run = await messages.purchase.start(800)
         await messages.review.start(run.id, 800)
         assert await run.result() == "receipt for 800"
@@ -131,7 +147,8 @@ async def test_a_card_keeps_its_points_when_it_continues_as_new() -> None:
     async with serve(messages.app, namespace="short"):
         card = messages.loyalty_card.handle("card-ada")
         for total in range(1, 21):
-            await messages.earn("ada", 1)
+            await messages.earn("ada", f"order-{total}", 1)
+            await messages.earn("ada", "order-1", 1)
             assert await card.query("points") == total
         await card.terminate()
     assert card.id in command("workflow list -n short --query", "ExecutionStatus = 'ContinuedAsNew'")
@@ -142,6 +159,8 @@ async def test_parallel_work_and_children_complete() -> None:
     async with serve(parallel.app, namespace="default"):
         assert await result(parallel.fulfill.options(id="f"), ["pen", "ink"]) == ["reservation of pen", "reservation of ink"]
         await parallel.ask_for_review.handle("review-f").result()
+        review = await parallel.ask_for_review.handle("review-f").describe()
+        assert review.ended and review.ended - review.started >= timedelta(days=14)
         assert sorted(effects()) == ["mailed please review f", "reserved ink", "reserved pen"]
         run = await parallel.track.options(signal=("collected", None)).start()
         await run.signal("delivered")
@@ -167,6 +186,9 @@ async def test_a_saga_compensates_unless_it_succeeds_or_is_terminated() -> None:
             await run.result()
         assert effects() == UNDONE
         assert await sagas.cancel_order((await waiting()).id) == "Cancelled" and effects() == UNDONE
+        with pytest.raises(raftoral.RunFailed, match="TimedOut"):
+            await sagas.order_within_a_day(["pen", "ink"], 900)
+        assert effects() == DONE + UNDONE
         await sagas.abandon_order((await waiting()).id)
         with pytest.raises(raftoral.RunFailed, match="TimedOut"):
             await result(sagas.hold, "pen")
@@ -205,7 +227,7 @@ def test_a_blocking_handle_has_the_same_methods() -> None:
 
 @in_event_loop
 async def test_only_new_orders_take_the_patch_of_a_new_build(capsys: pytest.CaptureFixture[str]) -> None:
-    former = raftoral.App("orders", on_max_attempts="pause")
+    former = raftoral.App("orders")
 
     @former.function
     async def order(ctx: raftoral.Context, cents: int) -> None:
@@ -225,7 +247,7 @@ async def test_only_new_orders_take_the_patch_of_a_new_build(capsys: pytest.Capt
     changes.check_replay()
     assert capsys.readouterr().out == "2 runs replay\n"
 
-    later = raftoral.App("orders", strict=True)
+    later = raftoral.App("orders")
 
     @later.function(name="order")
     async def deprecated(ctx: raftoral.Context, cents: int) -> None:

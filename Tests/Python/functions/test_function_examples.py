@@ -49,12 +49,14 @@ def test_the_shop_charges_once_and_refunds(processes, node):
     with httpx.Client(base_url=serve(processes, "web_shop"), timeout=PATIENCE, trust_env=False) as shop:
         for name in "aab":
             shop.put(f"/orders/{name}", json={"item": "book", "cents": 900}).raise_for_status()
-        answers = [shop.post(f"/orders/{name}/approval", params={"approved": name == "a"}).status_code for name in "abc"]
+        answers = [shop.post(f"/orders/{name}/approval", params={"approved": name == "a"}).status_code for name in "abca"]
+        assert shop.put("/orders/a", json={"item": "pen", "cents": 900}).status_code == 409
+        assert shop.post("/orders/a/approval", params={"approved": False}).status_code == 409
         reset = "workflow", "reset", "b", "--to", "first-task", "--yes"
         assert (processes.run(*reset)[0], processes.run(*reset, "--allow-repeats")[0]) == (1, 0)
         assert "was refunded" in processes.run("workflow", "result", "b")[2]
     with contextlib.closing(sqlite3.connect(processes.directory / "payments.sqlite")) as bank:
-        assert answers == [200, 409, 404] and sorted(bank.execute("SELECT cents FROM charges")) == [(0,), (900,)]
+        assert answers == [200, 409, 404, 200] and sorted(bank.execute("SELECT cents FROM charges")) == [(0,), (900,)]
 
 
 def ask(browser, url):

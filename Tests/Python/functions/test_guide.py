@@ -23,7 +23,7 @@ CALLS = {
 }
 # It needs an installed wheel, so test_packages.py calls it.
 NOT_SHOWN = {"program"}
-shipping = raftoral.App("shipping", on_max_attempts="pause")
+shipping = raftoral.App("shipping")
 
 
 @shipping.function

@@ -8,7 +8,7 @@ from raftoral.django import client
 
 from .models import Customer, Job
 
-app = raftoral.App("reports", strict=True)
+app = raftoral.App("reports")
 
 
 def render(job_id: str) -> int:
@@ -41,5 +41,5 @@ def start_new_jobs() -> None:
 
 @app.function(schedule=timedelta(minutes=1))
 async def sweep(ctx: raftoral.Context) -> None:
-    # A paused sweep would hold back the later ones.
-    await ctx.options(on_max_attempts="fail").step(start_new_jobs)
+    # A sweep that waits would hold back the later ones.
+    await ctx.options(attempts=3, on_max_attempts="fail").step(start_new_jobs)

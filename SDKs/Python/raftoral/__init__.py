@@ -1,6 +1,6 @@
 """Durable functions: plain async functions whose steps survive crashes. docs/functions/python.md is their manual.
 
-    app = raftoral.App("shop", strict=True)
+    app = raftoral.App("shop")
 
     @app.function
     async def buy(ctx: raftoral.Context, order: str) -> str:

@@ -122,13 +122,14 @@ def test_a_step_without_a_key_pauses_even_if_its_app_chooses_to_fail(site, is_bo
 
 
 def test_a_registered_compensation_waits_for_the_body_of_an_attempt_that_has_timed_out(site):
-    site.worker()
+    worker = site.worker()
     run = site.start("books")
     site.await_effect("aborted")
     # The worker has had the time to report, once it has timed another attempt out.
     assert failure(site.start("stages", [{"name": "other", "gate": "slow", "timeout": 0.5}])).type == "TimedOut"
     site.open_gate("slow")
     assert failure(run).message == "declined" and site.effects(run) == ["aborted", "reserved", "released"]
+    assert worker.err.text.count("its saga waits") == 1
 
 
 @pytest.mark.parametrize(("delay", "expected"), [(7_200, 7_200), (1e12, 86_400)])

@@ -239,6 +239,8 @@ class Execution(Machine):
             self.pool.vacate(self)
         elif action == "stop body" and self.runner:
             self.knows_abortion |= not self.step.needs_thread
+            if reason == "timeout" and self.step.is_in_saga:
+                log.warning("%s has timed out, and its saga waits until its body ends: let a long body check is_aborted", str(self))
             # A task that is cancelled before its first turn never runs, and would report nothing.
             if inspect.getcoroutinestate(self.runner.get_coro()) != inspect.CORO_CREATED:  # type: ignore[arg-type]
                 self.runner.cancel()

@@ -158,6 +158,9 @@ export class Execution {
   }
 
   private stopBody(step: Step): void {
+    const { logger } = this.worker.client.settings;
+    if (this.abortion === "timeout" && step.isInSaga)
+      logger.warn(`${this.lease} has timed out, and its saga waits until its body ends: let a long body obey its signal`);
     this.ownController ??= new AbortController();
     // The body's listeners see its own stores, and not those of whoever has closed the worker.
     step.enter(() => this.ownController?.abort(new Cancelled(REASONS[this.abortion as Abortion])));

@@ -1,4 +1,4 @@
-"""The programs in Examples/Functions/objects: as commands on a node, and on a server that skips time."""
+"""The programs in Examples/Functions/objects: as commands under `raftoral dev`, and on a server that skips time."""
 
 import asyncio
 import contextlib
@@ -29,7 +29,7 @@ HOUR = 3600
 def shared_node(program, tmp_path_factory):
     started = Processes(program, tmp_path_factory.mktemp("objects"))
     try:
-        yield started.node("--bootstrap", "--no-busy-wait").wait_until_running()
+        yield started.development_node().wait_until_running()
     finally:
         started.end_all()
 

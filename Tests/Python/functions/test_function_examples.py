@@ -1,4 +1,4 @@
-"""The programs in Examples/Functions, and their runs in the web UI."""
+"""The programs in Examples/Functions under `raftoral dev`, and their runs in the web UI."""
 
 import contextlib
 import sqlite3
@@ -20,7 +20,7 @@ browser = pytest.fixture(scope="module")(launch_browser)
 
 @pytest.fixture
 def node(processes, monkeypatch):
-    started = processes.node("--bootstrap").wait_until_running()
+    started = processes.development_node().wait_until_running()
     for name in "RAFTORAL_ADDRESS", "TEMPORAL_ADDRESS":
         monkeypatch.setenv(name, started.address)
     return started

@@ -204,6 +204,13 @@ class Processes:
         self.started.append(node)
         return node
 
+    def development_node(self):
+        """`raftoral dev` at a free port. The workers of our SDKs look for mistakes there."""
+        port = free_port()
+        node = Node([self.program, "dev", "--no-busy-wait", "--port", str(port)], self.directory, port)
+        self.started.append(node)
+        return node
+
     def cluster(self, count, *flags):
         """Nodes that are voters of every group."""
         first = self.node("--bootstrap", *flags).wait_until_running()

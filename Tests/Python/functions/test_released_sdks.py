@@ -1,5 +1,6 @@
 """The SDKs of the previous release work with this server, and today's SDKs finish the runs that any release has begun."""
 
+import itertools
 import json
 import random
 import signal
@@ -108,3 +109,27 @@ def test_todays_sdk_finishes_the_runs_that_a_released_one_has_begun(site, packag
         (judge := Judge(program, entries)).check_effects()
         assert result(run) == judge.expected(program)
     assert "TMPRL1100" not in released.err.text + todays.err.text
+
+
+@of_previous_release
+def test_a_released_worker_and_todays_take_turns_with_generated_runs(site, packages):
+    # Without a cache, each task is a replay of what either SDK has written.
+    site.options |= {"cache": 0}
+    released = site.worker(packages=packages)
+    programs = [interrupted_program(seed) for seed in range(PROGRAM_COUNT)]
+    runs = [site.start("generated", program) for program in programs]
+    for run in runs:
+        site.await_events(run, "workflow_task_completed")
+    todays = site.worker()
+    for run, program in zip(runs, programs, strict=True):
+        for name in set(signals(program)):
+            run.signal(name, name)
+    results = [result(run) for run in runs]
+    running = f"TaskQueue = '{site.queue}' AND ExecutionStatus = 'Running'"
+    wait_for("all children end", lambda: not site.player(runs[0]).call("CountWorkflowExecutions", query=running).count)
+    for run, program, returned in zip(runs, programs, results, strict=True):
+        (judge := Judge(program, [entry for entry in site.ledger() if entry["id"].split("/")[0] == run.id])).check_effects()
+        assert returned == judge.expected(program) and not site.events(run, "workflow_task_failed")
+    workers = [[int(event.identity.partition("@")[0]) for event in site.events(run, "workflow_task_started")] for run in runs]
+    assert any((todays.process.pid, released.process.pid) in itertools.pairwise(pids) for pids in workers)
+    assert "waits for a fix" not in released.err.text + todays.err.text

@@ -1,4 +1,4 @@
-// What a history keeps in place of a large value. docs/functions/large-values.md has the format.
+// What a history keeps in place of a large value. docs/reference/workers.md has the format.
 
 import { createHash, randomBytes } from "node:crypto";
 import { setImmediate as nextIteration } from "node:timers/promises";

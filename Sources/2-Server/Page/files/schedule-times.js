@@ -34,8 +34,29 @@ function foldedFields(calendars) {
   return all;
 }
 
+/** @param {string[]} fields from the minute on */
+const namesBothDays = (fields) => [fields[2], fields[4]].every((field) => field !== "*" && field !== "?");
+
 /** @param {string[]} fields */
-const cronText = (fields) => (fields[0] === "0" && fields[6] === "*" ? fields.slice(1, 6) : fields).join(" ");
+const cronText = (fields) =>
+  (fields[0] === "0" && fields[6] === "*" && !namesBothDays(fields.slice(1)) ? fields.slice(1, 6) : fields).join(" ");
+
+/**
+ * Refuses the two forms that other programs read differently than a schedule does.
+ * @param {string} line
+ */
+function requireUnambiguous(line) {
+  const fields = line.replace(/#.*/, "").split(/\s+/).filter((word) => word && !word.includes("="));
+  const five = fields.slice(0, 5).join(" ");
+  if (fields.length === 6 && !/\d{4}/.test(fields[5])) {
+    throw new Error(`"${line}" has 6 fields, which begin with the minute and end with the year. `
+      + `Write "${fields.join(" ")} *" if the first field means seconds, or else "${five}".`);
+  }
+  if ([5, 6].includes(fields.length) && namesBothDays(fields)) {
+    throw new Error(`"${line}" names days of the month and of the week. Cron fires if either matches, but a schedule only if both do. `
+      + `Write "0 ${five} ${fields[5] ?? "*"}" for both, or two lines for either.`);
+  }
+}
 
 /**
  * In words if it is simple, otherwise as a cron string.
@@ -86,6 +107,7 @@ export function setTimes(spec, lines) {
   spec.structuredCalendar = spec.structuredCalendar?.filter((_, at) => lines.includes(own[at]));
   spec.interval = spec.interval?.filter((interval) => lines.includes(intervalLine(interval)));
   spec.cronString = lines.filter((line) => !before.includes(line));
+  for (const line of spec.cronString) requireUnambiguous(line);
 }
 
 /** @param {string} time */

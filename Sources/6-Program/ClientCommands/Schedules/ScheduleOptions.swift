@@ -1,10 +1,15 @@
 import RaftoralArguments
+import RaftoralEngine
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// The flags of `schedule create` and `schedule update` that say when a schedule starts workflows.
 struct ScheduleOptions: ArgumentGroup {
-    @Option(help: "A cron expression, such as '0 6 * * MON'. May be repeated.") var cron: [String] = []
+    @Option(
+        help:
+            "A cron expression, such as '0 6 * * MON'. 7 fields begin with the second and end with the year. May be repeated.",
+        transform: ScheduleOptions.unambiguous)
+    var cron: [String] = []
     @Option(
         "--every --interval",
         help: .duration(
@@ -60,6 +65,24 @@ struct ScheduleOptions: ArgumentGroup {
         if let notes { state.notes = notes }
         if let remainingActions { (state.limitedActions, state.remainingActions) = (true, Int64(remainingActions)) }
         (schedule.spec, schedule.policies, schedule.state) = (spec, policies, state)
+    }
+
+    /// Refuses the two forms that other programs read differently than a schedule does.
+    private static func unambiguous(_ cron: String) throws -> String {
+        let fields = CronWords(cron.prefix { $0 != "#" }).fields
+        let five = fields.prefix(5).joined(separator: " ")
+        if fields.count == 6, !fields[5].split(whereSeparator: { !$0.isNumber }).contains(where: { $0.count == 4 }) {
+            throw UsageError(
+                "'\(cron)' has 6 fields, which begin with the minute and end with the year: write "
+                    + "'\(five) \(fields[5]) *' if the first field means seconds, or else '\(five)'.")
+        }
+        if fields.count == 5 || fields.count == 6, [fields[2], fields[4]].allSatisfy({ $0 != "*" && $0 != "?" }) {
+            throw UsageError(
+                "'\(cron)' names days of the month and of the week. Cron fires if either matches, but a schedule only if both "
+                    + "do: write '0 \(five) \(fields.count == 6 ? fields[5] : "*")' for both, or two expressions for either."
+            )
+        }
+        return cron
     }
 
     private static func interval(_ text: String) throws -> Temporal.IntervalSpec {

@@ -316,6 +316,18 @@ size_t raftoral_tls_held_byte_count(raftoral_tls_session *session) {
     return raftoral_pipe_held_byte_count(SSL_get_wbio(session));
 }
 
+bool raftoral_tls_lacks_issuer(raftoral_tls_session *session) {
+    if (ERR_GET_REASON(ERR_peek_error()) != SSL_R_CERTIFICATE_VERIFY_FAILED) return false;
+    long result = SSL_get_verify_result(session);
+    return result == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT || result == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY
+        || result == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT || result == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN;
+}
+
+bool raftoral_tls_has_alert(void) {
+    unsigned long code = ERR_peek_error();
+    return ERR_GET_LIB(code) == ERR_LIB_SSL && ERR_GET_REASON(code) >= SSL_AD_REASON_OFFSET;
+}
+
 const char *raftoral_tls_failure(raftoral_tls_session *session) {
     long result = SSL_get_verify_result(session);
     unsigned long code = ERR_peek_error();
@@ -327,8 +339,7 @@ const char *raftoral_tls_failure(raftoral_tls_session *session) {
     }
     if (code == 0) return "it does not agree to speak h2 (ALPN)";
     // Alerts are what the other side found wrong with us.
-    int reason_code = ERR_GET_REASON(code);
-    if (ERR_GET_LIB(code) == ERR_LIB_SSL && reason_code >= SSL_AD_REASON_OFFSET) {
+    if (raftoral_tls_has_alert()) {
         // "sslv3 alert certificate expired", "tlsv13 alert certificate required"
         const char *alert = ERR_reason_error_string(code);
         const char *start = alert ? strstr(alert, "alert ") : NULL;

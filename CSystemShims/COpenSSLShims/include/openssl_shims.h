@@ -80,6 +80,9 @@ void raftoral_tls_sent(raftoral_tls_session *_Nonnull session);
 size_t raftoral_tls_held_byte_count(raftoral_tls_session *_Nonnull session);
 
 const char *_Nonnull raftoral_tls_failure(raftoral_tls_session *_Nonnull session);
+/// These two tell the kind of the failure. Call them before `raftoral_tls_failure`, which clears it.
+bool raftoral_tls_lacks_issuer(raftoral_tls_session *_Nonnull session);
+bool raftoral_tls_has_alert(void);
 /// Whether the session came to be served by `context` (see `raftoral_tls_serve_name`).
 bool raftoral_tls_is_served_by(raftoral_tls_session *_Nonnull session, raftoral_tls_context *_Nonnull context);
 /// Common name and alternative names (DNS, URI, mail) of the other side's checked certificate, a line each; empty

@@ -141,7 +141,7 @@ public enum OnMaxAttempts: String, CaseIterable, Sendable {
 
     /// A step chooses by this entry among the non-retryable error types of its retry policy, where Temporal also names timeouts.
     /// So each of Temporal's SDKs can choose, and the history records the choice.
-    package var errorType: String { "RaftoralOnMaxAttempts:\(rawValue)" }
+    package var errorType: String { self == .pause ? SDKName.pauseEntry : SDKName.failEntry }
 }
 
 extension [GroupID] {

@@ -1,6 +1,7 @@
 import RaftoralArguments
 import RaftoralBase
 import RaftoralClusterClient
+import RaftoralEngine
 import RaftoralMessages
 
 package struct StatusCommand: ClientCommand {
@@ -232,7 +233,7 @@ extension RunFailure {
 }
 
 extension WorkflowProblem {
-    fileprivate var mayNeedRepair: Bool { reason == .workflowTaskFails && cause == "non-determinism" && count > 1 }
+    fileprivate var mayNeedRepair: Bool { reason == .workflowTaskFails && cause == Wait.nonDeterminism && count > 1 }
 
     /// The next steps, for the user to copy.
     fileprivate func commands(_ advice: Advice?) -> [String] {

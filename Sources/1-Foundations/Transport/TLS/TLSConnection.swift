@@ -104,15 +104,15 @@ final class TLSConnection: Connection, ConnectionHandler {
 
     /// What OpenSSL says, with the file of this side that it is about.
     private var failureText: String {
+        let (lacksIssuer, hasAlert) = (raftoral_tls_lacks_issuer(session), raftoral_tls_has_alert())
         let text = String(cString: raftoral_tls_failure(session))
         let isPeer = context.peers.map { raftoral_tls_is_served_by(session, $0.pointer) } ?? false
         let files = isPeer ? context.peers?.files : context.files
-        let isAboutIssuer = text.contains("issuer") || text.contains("self")
         switch text {
         case "wrong version number", "http request", "https proxy request": return "it does not speak TLS (\(text))"
-        case _ where text.hasPrefix("its certificate is not accepted") && isAboutIssuer:
+        case _ where lacksIssuer:
             return text + (files?.trusted.map { " (checked by the CAs of \($0))" } ?? "")
-        case _ where text.hasPrefix("the other side refuses"):
+        case _ where hasAlert:
             return text + (files?.certificates.map { " (this side showed \($0))" } ?? "")
         default: return text
         }

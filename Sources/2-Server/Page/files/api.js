@@ -2,7 +2,7 @@
 import { codecOf, codecState } from "./codec.js";
 import { HOME, session, store, storeGrant, token } from "./session.js";
 
-export const Code = { invalid: 3, deadline: 4, notFound: 5, denied: 7, unavailable: 14, unauthenticated: 16 };
+export const Code = { invalid: 3, deadline: 4, notFound: 5, denied: 7, precondition: 9, unavailable: 14, unauthenticated: 16 };
 /** The methods that are not of Temporal's workflow service. */
 export const SERVICES = /** @type {const} */ ({
   "raftoral.DiagnosisService": ["GetOverview", "GetWaits", "ListQueues", "ResendCallbacks", "GetFailures", "SearchWorkflows"],
@@ -19,10 +19,11 @@ export const SERVICES = /** @type {const} */ ({
 export const FUNCTION_QUEUE = "raftoral/functions";
 
 export class CallError extends Error {
-  /** @param {number} code of gRPC @param {string} message */
-  constructor(code, message) {
+  /** @param {number} code of gRPC @param {string} message @param {{runId?: string, reason?: string}[]} details */
+  constructor(code, message, details = []) {
     super(message);
     this.code = code;
+    this.details = details;
   }
 }
 
@@ -135,7 +136,7 @@ export async function post(method, request, { signal, seconds = 30, bearer } = {
     if (response.headers.has("Server")) node.isProxied = true;
     if (response.ok) return await response.json();
     const status = await response.json().catch(() => ({}));
-    throw new CallError(status.code ?? Code.unavailable, status.message ?? `${location.host} answers HTTP ${response.status}.`);
+    throw new CallError(status.code ?? Code.unavailable, status.message ?? `${location.host} answers HTTP ${response.status}.`, status.details);
   } catch (error) {
     if (error instanceof CallError) throw error;
     if (controller.signal.aborted) throw new CallError(Code.deadline, `${location.host} has not answered in ${seconds} s.`);

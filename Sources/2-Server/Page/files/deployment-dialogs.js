@@ -1,6 +1,6 @@
 // Changing which version of a deployment gets the work.
 import { identity } from "./actions.js";
-import { asCallError, call } from "./api.js";
+import { asCallError, call, Code } from "./api.js";
 import { command, drawDialog, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
 import { labeled, number } from "./form.js";
@@ -59,9 +59,11 @@ async function workerWarning(deploymentName, buildId) {
   return queues.length ? "" : `No worker of version ${buildId} has polled yet. Start one first.`;
 }
 
-/** @param {unknown} error */
-function explainConflict(error) {
-  if (!asCallError(error).message.startsWith("conflict token")) throw error;
+/** @param {unknown} error @param {{deploymentName?: string, conflictToken?: string}} request */
+async function explainConflict(error, { deploymentName, conflictToken }) {
+  if (asCallError(error).code !== Code.precondition) throw error;
+  const now = await call("DescribeWorkerDeployment", { namespace: route().namespace, deploymentName });
+  if (now.conflictToken === conflictToken) throw error;
   refresh();
   throw new Error("Nothing was changed, because the deployment changed after you opened this dialog. Close it and check the versions.");
 }
@@ -117,7 +119,7 @@ function reroute({ workerDeploymentInfo: info = {}, conflictToken }, action, cha
         deploymentName, conflictToken, identity: manager ?? identity, ignoreMissingTaskQueues: force, allowNoPollers: force,
       };
       await (current === undefined ? send("SetWorkerDeploymentRampingVersion", { ...request, buildId: ramping, percentage: percent })
-        : send("SetWorkerDeploymentCurrentVersion", { ...request, buildId: current })).catch(explainConflict);
+        : send("SetWorkerDeploymentCurrentVersion", { ...request, buildId: current })).catch((error) => explainConflict(error, request));
       return `New workflows go ${routingText({ ...before, ...change(values) })}.`;
     },
   });

@@ -78,7 +78,7 @@ enum FailureIndex {
 
     /// A new start of the same workflow id does not touch the failed run, so the filter has to exclude that case.
     static func query(_ group: String) -> String {
-        "\(attribute) = \(Explanation.quoted(group)) AND RaftoralHasSuccessor = false"
+        "\(attribute) = \(Explanation.quoted(group)) AND \(SDKName.hasSuccessorAttribute) = false"
     }
 
     static func query(_ groupQuery: String, message: String) -> String {

@@ -4,7 +4,7 @@ import RaftoralModel
 // A value that others have made may never have fitted, which is their mistake. If earlier code has read it, the code has changed,
 // and the run stalls. A marker behind the value tells each replay that it has never fitted.
 extension WorkflowContext {
-    private static var unfitMarker: Call { Call(.sideEffect, "raftoral/unfit") }
+    private static var unfitMarker: Call { Call(.sideEffect, SDKName.unfitMarker) }
 
     /// No bytes at all stand for `null`. Precondition: the run's task is on the loop.
     func input<Value: Decodable>(_ payload: Payload) throws -> Value {

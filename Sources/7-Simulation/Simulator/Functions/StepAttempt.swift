@@ -121,7 +121,7 @@ final class StepAttempt {
                 """
             var batch = heartbeat
             batch.details = Temporal.Payloads(payloads: [
-                .init(metadata: ["encoding": Array("raftoral/stream".utf8)], data: Array(label.utf8)),
+                .init(metadata: ["encoding": Array(SDKName.streamSignal.utf8)], data: Array(label.utf8)),
                 .init(metadata: ["encoding": Array("json/plain".utf8)], data: Array("[\(batches.count)]".utf8)),
             ]).encoded()
             guard case .success = await channel.insist(batch, while: { phase == .running }) else { break }

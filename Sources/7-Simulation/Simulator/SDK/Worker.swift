@@ -340,7 +340,7 @@ final class Worker {
             let beat = Temporal.RecordActivityTaskHeartbeatRequest(
                 taskToken: task.taskToken, details: Temporal.payloads(text: "beat"), namespace: defaultNamespace)
             if !isShaky {
-                let label = Temporal.Payload(metadata: ["encoding": Array("raftoral/stream".utf8)])
+                let label = Temporal.Payload(metadata: ["encoding": Array(SDKName.streamSignal.utf8)])
                 var batch = beat
                 batch.details = Temporal.Payloads(payloads: [label]).encoded() + beat.details
                 await caller.send(batch)

@@ -28,7 +28,7 @@ struct StandaloneActivityDrill {
             { $0.activityID = "" }, { $0.activityType = nil }, { $0.taskQueue = nil },
             { $0.startDelay = .init(seconds: -1) },
             { ($0.scheduleToCloseTimeout, $0.startToCloseTimeout) = (nil, nil) },
-            { $0.retryPolicy?.nonRetryableErrorTypes = ["RaftoralOnMaxAttempts:pause"] },
+            { $0.retryPolicy?.nonRetryableErrorTypes = [SDKName.pauseEntry] },
             { $0.onConflictOptions = .init(attachCompletionCallbacks: true) },
         ]
         for flaw in flaws {

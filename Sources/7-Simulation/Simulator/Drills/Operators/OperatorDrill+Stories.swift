@@ -140,7 +140,7 @@ extension OperatorDrill {
             input: Temporal.payloads(text: name),
             scheduleToCloseTimeout: .init(seconds: 3_600), startToCloseTimeout: .init(seconds: 600),
             retryPolicy: .init(initialInterval: .init(seconds: 7_200), maximumAttempts: name == "once" ? 1 : 9))
-        if name == "pausing" { step.retryPolicy?.nonRetryableErrorTypes = ["RaftoralOnMaxAttempts:pause"] }
+        if name == "pausing" { step.retryPolicy?.nonRetryableErrorTypes = [SDKName.pauseEntry] }
         if name == "undo" {
             step.activityID = "undo a#1"
             step.input = Temporal.Payloads(payloads: [.init(metadata: ["undoes": Array("id-a".utf8)])]).encoded()

@@ -24,7 +24,7 @@ let imports: KeyValuePairs = [
     "2-Server/Archive": "Raft Storage Protobuf Messages Access ClusterClient Cluster CArchiveShims CZstd",
     "2-Server/ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
     "2-Server/Web":
-        "Storage Transport Messages Access ProtoJSON Router ClusterClient Cluster Page FoundationEssentials Glibc",
+        "Storage Transport Protobuf Messages Access ProtoJSON Router ClusterClient Cluster Page FoundationEssentials Glibc",
     "2-Server/Audit": "Transport Protobuf Messages Access ProtoJSON Router Cluster Reactor",
     "3-StateMachine/Model": "Messages",
     "3-StateMachine/Engine": "Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model",

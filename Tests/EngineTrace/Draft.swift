@@ -107,6 +107,9 @@ final class Draft {
             return Self.delimited(try Draft(shape, terms, index: index, resolve: resolve).encoded(), field)
         }
         let key = field.number << 3
+        if field.type == PROTOBUF_C_TYPE_BYTES, let bytes = Self.shorthand(word, for: field.name) {
+            return Self.delimited(bytes, field)
+        }
         switch (field.type, Double(word)) {
         case (PROTOBUF_C_TYPE_BYTES, _) where word.hasPrefix("0x"):
             let digits = word.dropFirst(2).compactMap(\.hexDigitValue).map { UInt8($0) }
@@ -125,6 +128,22 @@ final class Draft {
             else { throw ScriptError("\(field.name) cannot be '\(word)'") }
             return Self.varint(key) + Self.varint(number)
         }
+    }
+
+    /// `header=+a+b` has blank entries with these names, and `header=+a:x` one with a text. `input=json:1;2` has two plain
+    /// payloads, and `input=sealed:1` one that a codec has encoded.
+    private static func shorthand(_ word: String, for name: String) -> [UInt8]? {
+        if name == "header", word.hasPrefix("+") {
+            return word.split(separator: "+").map { $0.split(separator: ":").map(String.init) }
+                .reduce([UInt8]()) { $0.setting(header: $1[0], to: $1.dropFirst().first) }
+        }
+        let parts = word.split(separator: ":", maxSplits: 1)
+        guard parts.count == 2, let encoding = ["json": "json/plain", "sealed": "binary/encrypted"][String(parts[0])]
+        else { return nil }
+        let payloads = parts[1].split(separator: ";").map {
+            Temporal.Payload(metadata: ["encoding": Array(encoding.utf8)], data: Array($0.utf8))
+        }
+        return Temporal.Payloads(payloads: payloads).encoded()
     }
 
     private static func delimited(_ bytes: [UInt8], _ field: Shape.Field) -> [UInt8] {

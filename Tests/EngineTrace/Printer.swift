@@ -78,6 +78,12 @@ struct Printer {
 
     func text(_ bytes: ArraySlice<UInt8>, named name: String) -> String {
         if bytes.allSatisfy({ (0x20..<0x7F).contains($0) }) { return text(String(decoding: bytes, as: UTF8.self)) }
+        if name == "header", let entries = try? Temporal.Memo(decoding: Array(bytes)).fields {
+            return entries.sorted { $0.key < $1.key }.map {
+                let data = NumberedFields($0.value[...]).text(PayloadField.data).filter { $0 != "\"" }
+                return "+\($0.key)\(data.isEmpty ? "" : ":")\(data)"
+            }.joined()
+        }
         return Self.embeddedTypes[name].flatMap { message(bytes, Shape($0)) }
             ?? "0x" + bytes.map { String(String(256 + Int($0), radix: 16).dropFirst()) }.joined()
     }

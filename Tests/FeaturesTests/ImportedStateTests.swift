@@ -14,7 +14,7 @@ import XCTest
 final class ImportedStateTests: XCTestCase {
     func test_afterEachStepOfTheTracesTheReaderFindsTheEnginesState() throws {
         let features =
-            "Activities Deployments Diagnosis Messaging Nexus Pauses Repairs Resets Runs SwiftRuns Timers Updates WorkflowTasks"
+            "Activities Deployments Diagnosis IDs Messaging Nexus Pauses Repairs Resets Runs SwiftRuns Timers Updates WorkflowTasks"
         for feature in features.split(separator: " ").map(String.init) {
             var readers: [Rereader] = []
             _ = try Traces.differences(in: feature) {
@@ -126,6 +126,7 @@ extension ExecutionState {
             ["family", parent?.execution, parent?.initiatedEventID, root, children.map(\.recorded)],
             ["messages", isRunning ? messages.map(\.initiatedEventID).filter { $0 > 0 } : []],
             ["requests", signalRequestIDs, inheritedSignalCount, attachedRequests, resetRequestID],
+            ["ids", chosenIDs?.followsFunction == true ? chosenIDs?.encoded() : nil],
             ["repairs", origins, awaitsFamilyMilliseconds, holdsRepairedActivities, dismissal, isCancelledAfterEnd],
             ["retries", recordedUpdates.map(\.askedMilliseconds), earlierUpdates.map(\.fingerprint)],
             ["updates", recordedUpdates.map { ($0.updateID, $0.acceptedEventID, $0.completedEventID) }],

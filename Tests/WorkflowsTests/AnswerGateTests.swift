@@ -6,6 +6,7 @@ import XCTest
 
 final class AnswerGateTests: XCTestCase {
     private final class TestLease: Lease {
+        let isSwitching = false
         let (isInForce, isStopped) = (true, false)
         let expectedUntil: Nanoseconds = 0
         var problem: String? = "no lease"

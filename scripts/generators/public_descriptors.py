@@ -7,7 +7,7 @@ can hold. See decision 23.
 import importlib
 import sys
 
-from google.protobuf import descriptor_pb2
+from google.protobuf import descriptor_pb2, text_format
 from request_table import Descriptor, Rules, message_type, service_files
 
 # The details of errors, and the messages of the update protocol.
@@ -36,6 +36,28 @@ def pruned(file: Descriptor, names: set[str]) -> descriptor_pb2.FileDescriptorPr
     )
 
 
+def error_info() -> descriptor_pb2.FileDescriptorProto:
+    """`google.rpc.ErrorInfo`, which has the reason of an error. The package `temporalio` lacks it."""
+    text = """
+        package: "google.rpc"
+        message_type {
+            name: "ErrorInfo"
+            field { name: "reason" json_name: "reason" number: 1 label: LABEL_OPTIONAL type: TYPE_STRING }
+            field { name: "domain" json_name: "domain" number: 2 label: LABEL_OPTIONAL type: TYPE_STRING }
+            field {
+                name: "metadata" json_name: "metadata" number: 3 label: LABEL_REPEATED type: TYPE_MESSAGE
+                type_name: ".google.rpc.ErrorInfo.MetadataEntry"
+            }
+            nested_type {
+                name: "MetadataEntry"
+                field { name: "key" json_name: "key" number: 1 label: LABEL_OPTIONAL type: TYPE_STRING }
+                field { name: "value" json_name: "value" number: 2 label: LABEL_OPTIONAL type: TYPE_STRING }
+                options { map_entry: true }
+            }
+        }"""
+    return text_format.Parse(text, descriptor_pb2.FileDescriptorProto())
+
+
 def main() -> None:
     served = Rules().served
     services = [descriptor_pb2.FileDescriptorProto(package=file.package, service=file.service) for file in service_files()]
@@ -47,7 +69,7 @@ def main() -> None:
                     roots += [message_type(method.input_type[1:]), message_type(method.output_type[1:])]
     types = needed_types(roots)
     files = {one.file.name: one.file for one in types.values()}
-    messages = [pruned(files[name], set(types)) for name in sorted(files)]
+    messages = [pruned(files[name], set(types)) for name in sorted(files)] + [error_info()]
     sys.stdout.buffer.write(descriptor_pb2.FileDescriptorSet(file=messages + services).SerializeToString(deterministic=True))
 
 

@@ -234,6 +234,14 @@
         case overfillsHistories
         /// Only the calls of objects obey the header that delays a child.
         case ignoresDelaysOfChildren
+        /// A function that continues as new forgets the chosen ids of its signals and updates.
+        case forgetsChosenIDs
+        /// Another request under a used id counts as a repetition.
+        case takesOtherRequests
+        /// A start without a reuse policy runs the id of an ended function again.
+        case rerunsIDs
+        /// A restore gives the namespace `default` another seed.
+        case changesSeeds
 
         // The archive.
 

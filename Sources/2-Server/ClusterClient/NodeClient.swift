@@ -50,7 +50,7 @@ public final class NodeClient {
     ) -> ClientCall {
         weak var sent: ClientCall?
         let call = channel.unary(path, request.encoded(), metadata: metadata, timeout: timeout) { result in
-            let explained = result.mapError { Self.explained($0, by: sent) }
+            let explained = result.mapError { $0.explained(by: sent) }
             completion(explained.flatMap(Self.decode), sent?.wasSent ?? true)
         }
         sent = call
@@ -59,33 +59,36 @@ public final class NodeClient {
 
     public func close() { channel.close() }
 
-    /// Only the details of the status tell a missing namespace from something that is missing in it, and a busy
-    /// workflow from a busy server.
-    private static func explained(_ status: GRPCStatus, by call: ClientCall?) -> GRPCStatus {
-        guard [.notFound, .resourceExhausted].contains(status.code),
-            let details = call?.responseTrailers.bytes("grpc-status-details-bin").first
-        else {
-            return status
-        }
-        var status = status
-        for detail in NumberedFields(details[...]).parts(StatusField.details) {
-            switch detail.text(AnyField.typeURL).split(separator: "/").last {
-            case "temporal.api.errordetails.v1.NamespaceNotFoundFailure": status.cause = .unknownNamespace
-            // The field `cause` is `RESOURCE_EXHAUSTED_CAUSE_BUSY_WORKFLOW`.
-            case "temporal.api.errordetails.v1.ResourceExhaustedFailure"
-            where NumberedFields(detail.bytes(AnyField.value)).number(1) == 5:
-                status.cause = .busyWorkflow
-            default: continue
-            }
-        }
-        return status
-    }
-
     private static func decode<Response: WireMessage>(_ bytes: [UInt8]) -> Result<Response, GRPCStatus> {
         do throws(DecodingFailure) {
             return .success(try Response(decoding: bytes))
         } catch {
             return .failure(GRPCStatus(code: .internalError, message: "unreadable answer: \(error.description)"))
         }
+    }
+}
+
+extension GRPCStatus {
+    /// Returns the status with the cause that its details give. Only they tell a missing namespace from something that is missing
+    /// in it, or a busy workflow from a busy server.
+    package func explained(by call: ClientCall?) -> GRPCStatus {
+        guard let details = call?.responseTrailers.bytes("grpc-status-details-bin").first else { return self }
+        var status = self
+        for detail in NumberedFields(details[...]).parts(StatusField.details) {
+            let content = detail.bytes(AnyField.value)
+            switch String(detail.text(AnyField.typeURL).split(separator: "/").last ?? "") {
+            case "temporal.api.errordetails.v1.NamespaceNotFoundFailure": status.cause = .unknownNamespace
+            // The field `cause` is `RESOURCE_EXHAUSTED_CAUSE_BUSY_WORKFLOW`.
+            case "temporal.api.errordetails.v1.ResourceExhaustedFailure" where NumberedFields(content).number(1) == 5:
+                status.cause = .busyWorkflow
+            case ErrorReason.typeName:
+                let reason = ErrorReason(errorInfo: content)
+                if reason == .idInUse { status.cause = .idInUse }
+                if reason == .unknownType { status.cause = .unknownType }
+                if reason == .standbySwitch { status.cause = .standbySwitch }
+            default: continue
+            }
+        }
+        return status
     }
 }

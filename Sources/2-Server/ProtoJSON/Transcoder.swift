@@ -119,8 +119,8 @@ package struct Transcoder {
     }
 
     /// A `google.rpc.Status`.
-    /// - Parameter details: an encoded `Any`. It is left out if it cannot be written.
-    package func json(_ status: GRPCStatus, details: [UInt8]?) -> [UInt8] {
+    /// - Parameter details: each an encoded `Any`. They are left out if one cannot be written.
+    package func json(_ status: GRPCStatus, details: [[UInt8]]?) -> [UInt8] {
         var decoder = decoder()
         decoder.writer.beginObject()
         decoder.writer.name("code")
@@ -130,8 +130,10 @@ package struct Transcoder {
         if let details {
             decoder.writer.name("details")
             decoder.writer.beginArray()
-            guard (try? decoder.any(details[...])) != nil, !decoder.writer.isFull else {
-                return json(status, details: nil)
+            for detail in details {
+                guard (try? decoder.any(detail[...])) != nil, !decoder.writer.isFull else {
+                    return json(status, details: nil)
+                }
             }
             decoder.writer.endArray()
         }

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralProtobuf
 import RaftoralTransport
 
 /// A node's right to serve. It ends before a standby takes the cluster's place.
@@ -7,6 +8,8 @@ package protocol Lease: AnyObject {
     var isInForce: Bool { get }
     /// The right will not return.
     var isStopped: Bool { get }
+    /// It has stopped for a planned switch, and the standby has not taken over yet.
+    var isSwitching: Bool { get }
     /// Why the node does not serve; nil when it does.
     var problem: String? { get }
     /// Until this time new calls wait, because a node that has just started gets its first lease in a moment.
@@ -14,6 +17,14 @@ package protocol Lease: AnyObject {
     /// The lease check. Call it immediately before the answer leaves.
     /// - Parameter isAcknowledgement: the answer reports a command's success or hands out a task, so it cannot become stale.
     func admitsAnswer(isAcknowledgement: Bool) -> Bool
+}
+
+extension Lease {
+    /// Fails a call for lack of the lease. Workers keep their attempts during a switch, if they hear of it.
+    func refuse(_ call: any ServiceCall, with status: GRPCStatus) {
+        // Details would keep the asking node from looking for another one.
+        call.fail(status, details: isSwitching && !call.isForwarded ? .reason(.standbySwitch) : nil)
+    }
 }
 
 /// Lets answers leave while the node has its lease, and holds them while the lease may return. Confined to the loop.
@@ -100,7 +111,7 @@ private final class GuardedCall: WrappingCall {
         guard takeAnswer(), !wrapped.isCancelled else { return }
         gate.pass(byteCount: bytes.count, isAcknowledgement: acknowledges) { [self] refusal in
             if refusal != nil || wrapped.isCancelled { abandon?(bytes) }
-            if let refusal { wrapped.fail(refusal, details: nil) } else { wrapped.respond(bytes) }
+            if let refusal { refuse(with: refusal) } else { wrapped.respond(bytes) }
         }
     }
 
@@ -114,14 +125,19 @@ private final class GuardedCall: WrappingCall {
         guard takeAnswer() else { return }
         switch status.code {
         case .unavailable where gate.lease?.isStopped == true:
-            wrapped.fail(.unavailable, gate.lease?.problem ?? status.message)
+            refuse(with: GRPCStatus(.unavailable, gate.lease?.problem ?? status.message))
         // Unlike `NOT_FOUND`, these tell nothing about the state.
         case .unavailable, .deadlineExceeded, .cancelled: send()
         default:
-            gate.pass(byteCount: byteCount + status.message.utf8.count, isAcknowledgement: false) { [wrapped] in
-                if let refusal = $0 { wrapped.fail(refusal, details: nil) } else { send() }
+            gate.pass(byteCount: byteCount + status.message.utf8.count, isAcknowledgement: false) { [self] in
+                if let refusal = $0 { refuse(with: refusal) } else { send() }
             }
         }
+    }
+
+    private func refuse(with status: GRPCStatus) {
+        guard let lease = gate.lease else { return wrapped.fail(status, details: nil) }
+        lease.refuse(wrapped, with: status)
     }
 
     /// The handler must not hear of a cancellation while its answer is held.

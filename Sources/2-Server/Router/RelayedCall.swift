@@ -46,7 +46,8 @@ final class RelayedCall: ServiceCall {
         }
         call.respond(
             ForwardedAnswer(
-                code: UInt32(status.code.rawValue), message: status.message, details: details?.encoded ?? []))
+                code: UInt32(status.code.rawValue), message: status.message, details: details?.encoded ?? [],
+                furtherDetails: details?.further ?? []))
     }
 }
 
@@ -60,6 +61,7 @@ extension ServiceCall {
 extension ForwardedAnswer {
     func give(to call: any ServiceCall) {
         guard let code = GRPCCode(rawValue: UInt8(clamping: code)), code != .ok else { return call.respond(response) }
-        call.fail(GRPCStatus(code, message), details: details.isEmpty ? nil : StatusDetails(encoded: details))
+        let all = StatusDetails(encoded: details, further: furtherDetails)
+        call.fail(GRPCStatus(code, message), details: details.isEmpty ? nil : all)
     }
 }

@@ -352,7 +352,8 @@ package final class Router {
     func dispatch<Request>(
         _ call: any ServiceCall, _ request: Request, _ route: Route<Request>, byteCount: Int? = nil
     ) {
-        if route.needsLease, let lease = answers.lease, lease.problem != nil {
+        if route.needsLease, let lease = answers.lease, let problem = lease.problem {
+            if lease.isSwitching { return lease.refuse(call, with: GRPCStatus(.unavailable, problem)) }
             return call.hold(while: { lease.problem }, until: lease.expectedUntil, environment.clock) { [self] in
                 if !call.isCancelled { dispatch(call, request, route, byteCount: byteCount) }
             }

@@ -5,8 +5,21 @@ import RaftoralTransport
 /// trailer `grpc-status-details-bin`.
 package struct StatusDetails: Sendable {
     package let encoded: [UInt8]
+    /// A second `Any`, or empty. Temporal's SDKs read only the first one.
+    package private(set) var further: [UInt8] = []
 
-    package init(encoded: [UInt8]) { self.encoded = encoded }
+    package init(encoded: [UInt8], further: [UInt8] = []) {
+        self.encoded = encoded
+        self.further = further
+    }
+
+    package static func reason(_ reason: ErrorReason, _ metadata: [(key: String, value: String)] = []) -> Self {
+        Self(ErrorReason.typeName, reason.errorInfo(metadata: metadata))
+    }
+
+    package func adding(_ other: Self) -> Self { Self(encoded: encoded, further: other.encoded) }
+
+    package var all: [[UInt8]] { further.isEmpty ? [encoded] : [encoded, further] }
 
     package init(_ type: String, _ message: [UInt8]) {
         var any = [UInt8]()
@@ -56,7 +69,7 @@ package struct StatusDetails: Sendable {
         output.appendField(
             StatusField.message,
             String(decoding: status.message.utf8.prefix(GRPCStatus.messageByteCountMax), as: UTF8.self).utf8)
-        output.appendField(StatusField.details, encoded)
+        for detail in all { output.appendField(StatusField.details, detail) }
         return output
     }
 }

@@ -90,7 +90,7 @@ extension HTTPExchange {
     func fail(_ status: GRPCStatus, details: StatusDetails? = nil, _ transcoder: Transcoder) {
         var response = HTTPResponse(
             status: status.code.httpStatus, fields: HTTPResponse.jsonFields,
-            body: transcoder.json(status, details: details?.encoded))
+            body: transcoder.json(status, details: details?.all))
         if status.code == .unauthenticated { response.fields.append(("www-authenticate", "Bearer")) }
         respond(response, as: status.code)
     }

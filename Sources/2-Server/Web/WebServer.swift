@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralProtoJSON
+import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTransport
 
@@ -22,6 +23,8 @@ import RaftoralTransport
 package final class WebServer {
     /// Parameters in the query of one URL.
     static let parameterCountMax = 64
+
+    private static let startPath = "/temporal.api.workflowservice.v1.WorkflowService/StartWorkflowExecution"
 
     private let node: NodeContext
     private let router: Router
@@ -103,6 +106,12 @@ package final class WebServer {
         return transcoder
     }
 
+    /// The caller has chosen the workflow id, so a function's keys shall survive a lost start. Of two headers, the last one counts.
+    private static func askForSeed(in request: inout [UInt8]) {
+        let header = Array(NumberedFields(request[...]).all(StartField.header).joined())
+        request.appendField(StartField.header, header.setting(header: SDKName.seedHeader))
+    }
+
     private func admit(_ exchange: HTTPExchange, to method: Method, _ match: APIRoutes.Match, _ target: RequestTarget) {
         let transcoder = transcoder(for: exchange.head, target)
         let caller = exchange.caller(of: method.path)
@@ -117,6 +126,7 @@ package final class WebServer {
                 var request = match.hasBody ? try transcoder.message(type, json: body) : []
                 request = try transcoder.setting(target.parameters, in: request, type)
                 request = try transcoder.setting(match.bindings, in: request, type)
+                if method.path == Self.startPath { Self.askForSeed(in: &request) }
                 call.principal = router.identify?(caller) ?? []
                 router.receive(call, of: method, request: request)
             } catch {

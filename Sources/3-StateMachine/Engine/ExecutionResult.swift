@@ -50,6 +50,8 @@ public enum ExecutionResult: Equatable, Sendable {
     case updating(LogIndex)
     /// This run of the workflow id has accepted the update in another cluster.
     case updatedBeforeImport(runID: String)
+    /// This earlier run of a function has accepted the update. It may be deleted by now.
+    case updatedEarlier(runID: String)
     case done
     /// The task is handed out under this token.
     case task(TaskToken)
@@ -87,6 +89,12 @@ public enum ExecutionRejection: Error, Equatable, Sendable {
     case alreadyStarted(workflowID: String, runID: String, startRequestID: String, firstRunID: String? = nil)
     /// The last run of the workflow id has ended, and the start's policy forbids another one.
     case alreadyEnded(workflowID: String, runID: String, startRequestID: String, firstRunID: String? = nil)
+    /// The start of a function, or the call of an object, has the id of another request.
+    case otherStart(workflowID: String, runID: String, startRequestID: String, firstRunID: String)
+    /// The signal or update has the id of another one, which that event has. `eventID` is 0 while it has no event.
+    case idInUse(RequestKind, id: String, runID: String, eventID: Int64)
+    /// The key of an object has too many waiting calls.
+    case backlogFull(String)
     /// A run without a workflow has the id, and the policies of the start forbid another one.
     case standaloneExists(RunKind, runID: String, startRequestID: String)
     case namespaceNotFound(String)

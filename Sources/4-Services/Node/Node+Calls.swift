@@ -69,7 +69,7 @@ extension Node {
     public func updateWorkflow(_ request: UpdateWorkflowRequest) async throws(GRPCStatus) -> UpdateWorkflowResponse {
         // Only a wait with an id can follow its workflow to another group.
         var named = request
-        if named.requestID.isEmpty { named.requestID = context.makeRequestID() }
+        if named.requestID.isEmpty { named.requestID = context.makeRunID() }
         return try await waitingForRun { [named] () throws(GRPCStatus) in
             try await call(named)
         }

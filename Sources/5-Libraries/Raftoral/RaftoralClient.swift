@@ -216,7 +216,8 @@ public final class RaftoralClient: WorkflowClient {
     /// 128 random bits: no two requests of any clients have the same.
     private static func makeRequestID() -> String {
         var generator = SystemRandomNumberGenerator()
-        return String(generator.next(), radix: 36) + "-" + String(generator.next(), radix: 36)
+        // A function would keep any id but the 32 digits of a UUID for a day.
+        return String(generator.next() | 1 << 63, radix: 16) + String(generator.next() | 1 << 63, radix: 16)
     }
 }
 

@@ -26,6 +26,7 @@ package struct ClientFailure: Error {
     var isTimeout = false
     /// Nil unless a call has failed.
     var code: GRPCCode?
+    var cause = GRPCStatus.Cause.other
 
     /// What begins the line of a hint.
     static let hintMark = "\n  • "
@@ -84,6 +85,8 @@ package struct ClientFailure: Error {
             case .alreadyExists where method.hasSuffix("/CreateSchedule"):
                 "\n  • 'raftoral schedule update' changes it."
             case .alreadyExists where method.hasSuffix("/AddSearchAttributes"): ""
+            case .alreadyExists where status.cause == .idInUse:
+                "\n  • 'raftoral workflow history ID --run RUN' shows the first request."
             case .alreadyExists: "\n  • Choose another id, or leave it out to get a generated one."
             case .resourceExhausted:
                 "\n  • The node is overloaded, or lacks space, or a quota is reached: try again later."
@@ -101,6 +104,7 @@ package struct ClientFailure: Error {
             default: .failed
             }
         code = status.code
+        cause = status.cause
         isTimeout = status.code == .deadlineExceeded
         mayPass = status.code == .unavailable
         text = "\(status.message.isEmpty ? "\(status.code)" : status.message.escapingControls())\(hint)"

@@ -165,6 +165,7 @@ package final class Auditor {
         checkPolicies(evidence)
         checkSchedulePauses(evidence)
         checkPins(evidence)
+        checkSeeds(evidence)
         let predictions = Predictions(self, evidence)
         predictions.check()
         RacePredictions(all: predictions).check()

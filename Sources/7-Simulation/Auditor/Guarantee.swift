@@ -31,6 +31,9 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
     package static let updatesActOnce = Rule(.once, "an update that is sent again acts in one run")
     package static let updatesOutlastSplits = Rule(
         .once, "an update that the server sends back acts before or after continue-as-new")
+    package static let idsOutlastRuns = Rule(.once, "the chosen id of a signal or an update stands for one request")
+    package static let idsStartOnce = Rule(.once, "the id of a function or a call stands for one start")
+    package static let seedsOutlastRestores = Rule(.once, "a namespace keeps the seed of its keys")
     package static let operationsKeepIDs = Rule(.once, "the attempts of an operation have one request id")
     package static let refusedNeverActs = Rule(.once, "a refused call never acts")
     package static let oneOpenRun = Rule(.once, "a workflow id has one open run")

@@ -182,6 +182,10 @@ package struct InjectedBug: Sendable {
         exerciseBug("a quota refuses a repeated start", .quotas) { $0.bugs = [.checksQuotaFirst] },
         exerciseBug("deleted runs count for a quota", .quotas) { $0.bugs = [.keepsDeletedBytes] },
         exerciseBug("dead tasks stay in their queues", .pace) { $0.bugs = [.keepsDeadTasks] },
+        exerciseBug("continue-as-new frees chosen ids", .messageIDs) { $0.bugs = [.forgetsChosenIDs] },
+        exerciseBug("another signal under a used id succeeds", .messageIDs) { $0.bugs = [.takesOtherRequests] },
+        exerciseBug("another start under a used id succeeds", .startIDs) { $0.bugs = [.takesOtherRequests] },
+        exerciseBug("the id of an ended function runs again", .startIDs) { $0.bugs = [.rerunsIDs] },
         // The disk.
         bug("the disk lies about what is durable", [.powerLoss: 2, .allLosePower: 3]) { $0.bugs = [.lyingDisk] },
     ]

@@ -2422,6 +2422,141 @@ void   raftoral__engine__earlier_update__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__earlier_update__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__chosen_ids__init
+                     (Raftoral__Engine__ChosenIDs         *message)
+{
+  static const Raftoral__Engine__ChosenIDs init_value = RAFTORAL__ENGINE__CHOSEN_IDS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__chosen_ids__get_packed_size
+                     (const Raftoral__Engine__ChosenIDs *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__chosen_ids__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__chosen_ids__pack
+                     (const Raftoral__Engine__ChosenIDs *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__chosen_ids__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__chosen_ids__pack_to_buffer
+                     (const Raftoral__Engine__ChosenIDs *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__chosen_ids__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ChosenIDs *
+       raftoral__engine__chosen_ids__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ChosenIDs *)
+     protobuf_c_message_unpack (&raftoral__engine__chosen_ids__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__chosen_ids__free_unpacked
+                     (Raftoral__Engine__ChosenIDs *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__chosen_ids__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__earlier_ids__init
+                     (Raftoral__Engine__EarlierIDs         *message)
+{
+  static const Raftoral__Engine__EarlierIDs init_value = RAFTORAL__ENGINE__EARLIER_IDS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__earlier_ids__get_packed_size
+                     (const Raftoral__Engine__EarlierIDs *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__earlier_ids__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__earlier_ids__pack
+                     (const Raftoral__Engine__EarlierIDs *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__earlier_ids__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__earlier_ids__pack_to_buffer
+                     (const Raftoral__Engine__EarlierIDs *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__earlier_ids__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__EarlierIDs *
+       raftoral__engine__earlier_ids__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__EarlierIDs *)
+     protobuf_c_message_unpack (&raftoral__engine__earlier_ids__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__earlier_ids__free_unpacked
+                     (Raftoral__Engine__EarlierIDs *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__earlier_ids__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__start_digest__init
+                     (Raftoral__Engine__StartDigest         *message)
+{
+  static const Raftoral__Engine__StartDigest init_value = RAFTORAL__ENGINE__START_DIGEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__start_digest__get_packed_size
+                     (const Raftoral__Engine__StartDigest *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__start_digest__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__start_digest__pack
+                     (const Raftoral__Engine__StartDigest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__start_digest__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__start_digest__pack_to_buffer
+                     (const Raftoral__Engine__StartDigest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__start_digest__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__StartDigest *
+       raftoral__engine__start_digest__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__StartDigest *)
+     protobuf_c_message_unpack (&raftoral__engine__start_digest__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__start_digest__free_unpacked
+                     (Raftoral__Engine__StartDigest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__start_digest__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__update_execution__init
                      (Raftoral__Engine__UpdateExecution         *message)
 {
@@ -8931,7 +9066,7 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__limits_entr
   (ProtobufCMessageInit) raftoral__engine__namespace_record__limits_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[27] =
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[28] =
 {
   {
     "number",
@@ -9257,6 +9392,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "first_id",
+    640,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, first_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__namespace_record__field_indices_by_name[] = {
   24,   /* field[24] = allotment */
@@ -9267,6 +9414,7 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   3,   /* field[3] = deprecated */
   4,   /* field[4] = description */
   8,   /* field[8] = expired_milliseconds */
+  27,   /* field[27] = first_id */
   15,   /* field[15] = group_id */
   17,   /* field[17] = has_strays */
   16,   /* field[16] = hash_range */
@@ -9287,7 +9435,7 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   19,   /* field[19] = shard_group_ids */
   18,   /* field[18] = stub_task */
 };
-static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[9 + 1] =
+static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[10 + 1] =
 {
   { 1, 0 },
   { 170, 11 },
@@ -9298,7 +9446,8 @@ static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges
   { 330, 19 },
   { 360, 23 },
   { 600, 26 },
-  { 0, 27 }
+  { 640, 27 },
+  { 0, 28 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor =
 {
@@ -9308,10 +9457,10 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor 
   "Raftoral__Engine__NamespaceRecord",
   "raftoral.engine",
   sizeof(Raftoral__Engine__NamespaceRecord),
-  27,
+  28,
   raftoral__engine__namespace_record__field_descriptors,
   raftoral__engine__namespace_record__field_indices_by_name,
-  9,  raftoral__engine__namespace_record__number_ranges,
+  10,  raftoral__engine__namespace_record__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__namespace_record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -12602,6 +12751,211 @@ const ProtobufCMessageDescriptor raftoral__engine__earlier_update__descriptor =
   (ProtobufCMessageInit) raftoral__engine__earlier_update__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__engine__chosen_ids__field_descriptors[4] =
+{
+  {
+    "own",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ChosenIDs, own),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "follows_function",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ChosenIDs, follows_function),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_start",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ChosenIDs, first_start),
+    &raftoral__engine__start_digest__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "earlier",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChosenIDs, n_earlier),
+    offsetof(Raftoral__Engine__ChosenIDs, earlier),
+    &raftoral__engine__earlier_ids__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__chosen_ids__field_indices_by_name[] = {
+  3,   /* field[3] = earlier */
+  2,   /* field[2] = first_start */
+  1,   /* field[1] = follows_function */
+  0,   /* field[0] = own */
+};
+static const ProtobufCIntRange raftoral__engine__chosen_ids__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__chosen_ids__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ChosenIDs",
+  "ChosenIDs",
+  "Raftoral__Engine__ChosenIDs",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ChosenIDs),
+  4,
+  raftoral__engine__chosen_ids__field_descriptors,
+  raftoral__engine__chosen_ids__field_indices_by_name,
+  1,  raftoral__engine__chosen_ids__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__chosen_ids__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__earlier_ids__field_descriptors[3] =
+{
+  {
+    "run_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EarlierIDs, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "closed_milliseconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EarlierIDs, closed_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "records",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EarlierIDs, records),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__earlier_ids__field_indices_by_name[] = {
+  1,   /* field[1] = closed_milliseconds */
+  2,   /* field[2] = records */
+  0,   /* field[0] = run_id */
+};
+static const ProtobufCIntRange raftoral__engine__earlier_ids__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__earlier_ids__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.EarlierIDs",
+  "EarlierIDs",
+  "Raftoral__Engine__EarlierIDs",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__EarlierIDs),
+  3,
+  raftoral__engine__earlier_ids__field_descriptors,
+  raftoral__engine__earlier_ids__field_indices_by_name,
+  1,  raftoral__engine__earlier_ids__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__earlier_ids__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__start_digest__field_descriptors[3] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartDigest, name),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "input",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartDigest, input),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "notes",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartDigest, notes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__start_digest__field_indices_by_name[] = {
+  1,   /* field[1] = input */
+  0,   /* field[0] = name */
+  2,   /* field[2] = notes */
+};
+static const ProtobufCIntRange raftoral__engine__start_digest__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__start_digest__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.StartDigest",
+  "StartDigest",
+  "Raftoral__Engine__StartDigest",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__StartDigest),
+  3,
+  raftoral__engine__start_digest__field_descriptors,
+  raftoral__engine__start_digest__field_indices_by_name,
+  1,  raftoral__engine__start_digest__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__start_digest__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__engine__update_execution__field_descriptors[2] =
 {
   {
@@ -15741,7 +16095,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[87] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[88] =
 {
   {
     "run_id",
@@ -16752,6 +17106,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "chosen_ids",
+    640,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, chosen_ids),
+    &raftoral__engine__chosen_ids__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "passed_timeout",
     720,
     PROTOBUF_C_LABEL_NONE,
@@ -16803,6 +17169,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   14,   /* field[14] = cancel_requested */
   18,   /* field[18] = chain_expires_milliseconds */
   22,   /* field[22] = children */
+  84,   /* field[84] = chosen_ids */
   5,   /* field[5] = closed_index */
   4,   /* field[4] = closed_milliseconds */
   80,   /* field[80] = decided_step */
@@ -16821,12 +17188,12 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   31,   /* field[31] = function */
   62,   /* field[62] = group_id */
   57,   /* field[57] = has_corrected_chain */
-  85,   /* field[85] = has_only_waited */
+  86,   /* field[86] = has_only_waited */
   30,   /* field[30] = history_byte_count */
   68,   /* field[68] = holds_repaired_activities */
   33,   /* field[33] = inherited_signal_count */
   75,   /* field[75] = is_cancelled_after_end */
-  86,   /* field[86] = is_taken_by_sdk */
+  87,   /* field[87] = is_taken_by_sdk */
   25,   /* field[25] = last_completion_result */
   70,   /* field[70] = late_operations */
   48,   /* field[48] = lent_index */
@@ -16845,7 +17212,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   36,   /* field[36] = outbox_milliseconds */
   37,   /* field[37] = outbox_wait_milliseconds */
   20,   /* field[20] = parent */
-  84,   /* field[84] = passed_timeout */
+  85,   /* field[85] = passed_timeout */
   55,   /* field[55] = pauses */
   6,   /* field[6] = previous_started_event_id */
   35,   /* field[35] = queried_index */
@@ -16877,7 +17244,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   79,   /* field[79] = wait_marker_event_id */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[23 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[24 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -16901,8 +17268,9 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 580, 80 },
   { 600, 81 },
   { 610, 83 },
-  { 720, 84 },
-  { 0, 87 }
+  { 640, 84 },
+  { 720, 85 },
+  { 0, 88 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -16912,10 +17280,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  87,
+  88,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  23,  raftoral__engine__execution_state__number_ranges,
+  24,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -7519,7 +7519,7 @@ const ProtobufCMessageDescriptor raftoral__node_report__descriptor =
   (ProtobufCMessageInit) raftoral__node_report__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__node_facts__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raftoral__node_facts__field_descriptors[15] =
 {
   {
     "started_milliseconds",
@@ -7689,6 +7689,18 @@ static const ProtobufCFieldDescriptor raftoral__node_facts__field_descriptors[14
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "stop_reason",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NodeFacts, stop_reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__node_facts__field_indices_by_name[] = {
   11,   /* field[11] = archive_key_ids */
@@ -7703,13 +7715,14 @@ static const unsigned raftoral__node_facts__field_indices_by_name[] = {
   1,   /* field[1] = memory_bytes */
   9,   /* field[9] = problems */
   0,   /* field[0] = started_milliseconds */
+  14,   /* field[14] = stop_reason */
   10,   /* field[10] = store_bytes */
   13,   /* field[13] = unready_reasons */
 };
 static const ProtobufCIntRange raftoral__node_facts__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raftoral__node_facts__descriptor =
 {
@@ -7719,7 +7732,7 @@ const ProtobufCMessageDescriptor raftoral__node_facts__descriptor =
   "Raftoral__NodeFacts",
   "raftoral",
   sizeof(Raftoral__NodeFacts),
-  14,
+  15,
   raftoral__node_facts__field_descriptors,
   raftoral__node_facts__field_indices_by_name,
   1,  raftoral__node_facts__number_ranges,
@@ -7879,7 +7892,7 @@ const ProtobufCMessageDescriptor raftoral__get_waits_response__descriptor =
   (ProtobufCMessageInit) raftoral__get_waits_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__run_wait__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raftoral__run_wait__field_descriptors[15] =
 {
   {
     "run_id",
@@ -8038,6 +8051,18 @@ static const ProtobufCFieldDescriptor raftoral__run_wait__field_descriptors[14] 
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "cause",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunWait, cause),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "run_uuid",
     350,
     PROTOBUF_C_LABEL_NONE,
@@ -8053,12 +8078,13 @@ static const ProtobufCFieldDescriptor raftoral__run_wait__field_descriptors[14] 
 static const unsigned raftoral__run_wait__field_indices_by_name[] = {
   9,   /* field[9] = activity_id */
   8,   /* field[8] = attempt */
+  13,   /* field[13] = cause */
   3,   /* field[3] = is_stuck */
   11,   /* field[11] = query */
   2,   /* field[2] = reason */
   5,   /* field[5] = remedy */
   0,   /* field[0] = run_id */
-  13,   /* field[13] = run_uuid */
+  14,   /* field[14] = run_uuid */
   6,   /* field[6] = since_milliseconds */
   12,   /* field[12] = stuck_children */
   4,   /* field[4] = summary */
@@ -8069,8 +8095,8 @@ static const unsigned raftoral__run_wait__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__run_wait__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 350, 13 },
-  { 0, 14 }
+  { 350, 14 },
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raftoral__run_wait__descriptor =
 {
@@ -8080,7 +8106,7 @@ const ProtobufCMessageDescriptor raftoral__run_wait__descriptor =
   "Raftoral__RunWait",
   "raftoral",
   sizeof(Raftoral__RunWait),
-  14,
+  15,
   raftoral__run_wait__field_descriptors,
   raftoral__run_wait__field_indices_by_name,
   2,  raftoral__run_wait__number_ranges,

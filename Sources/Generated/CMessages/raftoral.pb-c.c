@@ -9504,7 +9504,7 @@ const ProtobufCMessageDescriptor raftoral__find_task_response__descriptor =
   (ProtobufCMessageInit) raftoral__find_task_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__forwarded_answer__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__forwarded_answer__field_descriptors[12] =
 {
   {
     "response",
@@ -9638,12 +9638,25 @@ static const ProtobufCFieldDescriptor raftoral__forwarded_answer__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "further_details",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ForwardedAnswer, further_details),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__forwarded_answer__field_indices_by_name[] = {
   1,   /* field[1] = code */
   3,   /* field[3] = details */
   4,   /* field[4] = detour */
   9,   /* field[9] = forbids_repetition */
+  11,   /* field[11] = further_details */
   7,   /* field[7] = has_counted */
   10,   /* field[10] = hash_range */
   8,   /* field[8] = is_fit */
@@ -9652,10 +9665,11 @@ static const unsigned raftoral__forwarded_answer__field_indices_by_name[] = {
   2,   /* field[2] = message */
   0,   /* field[0] = response */
 };
-static const ProtobufCIntRange raftoral__forwarded_answer__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__forwarded_answer__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 20, 11 },
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raftoral__forwarded_answer__descriptor =
 {
@@ -9665,10 +9679,10 @@ const ProtobufCMessageDescriptor raftoral__forwarded_answer__descriptor =
   "Raftoral__ForwardedAnswer",
   "raftoral",
   sizeof(Raftoral__ForwardedAnswer),
-  11,
+  12,
   raftoral__forwarded_answer__field_descriptors,
   raftoral__forwarded_answer__field_indices_by_name,
-  1,  raftoral__forwarded_answer__number_ranges,
+  2,  raftoral__forwarded_answer__number_ranges,
   (ProtobufCMessageInit) raftoral__forwarded_answer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -16471,7 +16485,7 @@ const ProtobufCMessageDescriptor raftoral__limit_usage__descriptor =
   (ProtobufCMessageInit) raftoral__limit_usage__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__signal_workflow_request__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__signal_workflow_request__field_descriptors[8] =
 {
   {
     "workflow_id",
@@ -16546,6 +16560,18 @@ static const ProtobufCFieldDescriptor raftoral__signal_workflow_request__field_d
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "has_chosen_id",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SignalWorkflowRequest, has_chosen_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "run_uuid",
     130,
     PROTOBUF_C_LABEL_NONE,
@@ -16559,19 +16585,20 @@ static const ProtobufCFieldDescriptor raftoral__signal_workflow_request__field_d
   },
 };
 static const unsigned raftoral__signal_workflow_request__field_indices_by_name[] = {
+  6,   /* field[6] = has_chosen_id */
   2,   /* field[2] = name */
   5,   /* field[5] = namespace */
   4,   /* field[4] = request_id */
   1,   /* field[1] = run_id */
-  6,   /* field[6] = run_uuid */
+  7,   /* field[7] = run_uuid */
   3,   /* field[3] = value */
   0,   /* field[0] = workflow_id */
 };
 static const ProtobufCIntRange raftoral__signal_workflow_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 130, 6 },
-  { 0, 7 }
+  { 130, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__signal_workflow_request__descriptor =
 {
@@ -16581,7 +16608,7 @@ const ProtobufCMessageDescriptor raftoral__signal_workflow_request__descriptor =
   "Raftoral__SignalWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__SignalWorkflowRequest),
-  7,
+  8,
   raftoral__signal_workflow_request__field_descriptors,
   raftoral__signal_workflow_request__field_indices_by_name,
   2,  raftoral__signal_workflow_request__number_ranges,

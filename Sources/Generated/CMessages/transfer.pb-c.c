@@ -1538,7 +1538,7 @@ const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor =
   (ProtobufCMessageInit) raftoral__transferred_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__unrecorded_state__field_descriptors[12] =
+static const ProtobufCFieldDescriptor raftoral__unrecorded_state__field_descriptors[13] =
 {
   {
     "held_milliseconds",
@@ -1684,10 +1684,23 @@ static const ProtobufCFieldDescriptor raftoral__unrecorded_state__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "chosen_ids",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UnrecordedState, chosen_ids),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__unrecorded_state__field_indices_by_name[] = {
   11,   /* field[11] = activities */
   6,   /* field[6] = awaits_family_milliseconds */
+  12,   /* field[12] = chosen_ids */
   9,   /* field[9] = dismissal */
   3,   /* field[3] = earlier_updates */
   0,   /* field[0] = held_milliseconds */
@@ -1702,7 +1715,7 @@ static const unsigned raftoral__unrecorded_state__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__unrecorded_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 12 }
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raftoral__unrecorded_state__descriptor =
 {
@@ -1712,7 +1725,7 @@ const ProtobufCMessageDescriptor raftoral__unrecorded_state__descriptor =
   "Raftoral__UnrecordedState",
   "raftoral",
   sizeof(Raftoral__UnrecordedState),
-  12,
+  13,
   raftoral__unrecorded_state__field_descriptors,
   raftoral__unrecorded_state__field_indices_by_name,
   1,  raftoral__unrecorded_state__number_ranges,

@@ -1606,8 +1606,10 @@ public struct NamespaceRecord: ComparedByEncoding {
     public var hasStrays: Bool
     /// From protocol level 10 on.
     public var objectSupport: ObjectSupport
+    /// From protocol level 11 on: the id that `default` had before its first restore.
+    public var firstID: String
 
-    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, stubTask: StubTask = .nothing, shardGroupIDs: [GroupID] = [], awaitedGroupIDs: [GroupID] = [], settingsRevision: Int64 = 0, copyCount: UInt64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], quotaEdition: UInt64 = 0, allotment: Allotment? = nil, mayLackLimits: Bool = false, reportedByteCount: Int64 = 0, groupID: GroupID = 0, hashRange: HashRange = 0, hasStrays: Bool = false, objectSupport: ObjectSupport = .undecided) {
+    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, stubTask: StubTask = .nothing, shardGroupIDs: [GroupID] = [], awaitedGroupIDs: [GroupID] = [], settingsRevision: Int64 = 0, copyCount: UInt64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], quotaEdition: UInt64 = 0, allotment: Allotment? = nil, mayLackLimits: Bool = false, reportedByteCount: Int64 = 0, groupID: GroupID = 0, hashRange: HashRange = 0, hasStrays: Bool = false, objectSupport: ObjectSupport = .undecided, firstID: String = "") {
         self.number = number
         self.name = name
         self.id = id
@@ -1635,6 +1637,7 @@ public struct NamespaceRecord: ComparedByEncoding {
         self.hashRange = hashRange
         self.hasStrays = hasStrays
         self.objectSupport = objectSupport
+        self.firstID = firstID
     }
 }
 
@@ -1685,11 +1688,13 @@ extension NamespaceRecord: ProtobufMessage {
             groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.engine.NamespaceRecord.group_id"),
             hashRange: HashRange(rawValue: raw.pointee.hash_range),
             hasStrays: raw.pointee.has_strays != 0,
-            objectSupport: ObjectSupport(rawValue: Int32(truncatingIfNeeded: raw.pointee.object_support.rawValue)))
+            objectSupport: ObjectSupport(rawValue: Int32(truncatingIfNeeded: raw.pointee.object_support.rawValue)),
+            firstID: try FieldReader.text(raw.pointee.first_id, "raftoral.engine.NamespaceRecord.first_id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.firstID.isEmpty { writer.text(640, self.firstID) }
         if self.objectSupport.rawValue != 0 { writer.varint(600, UInt64(truncatingIfNeeded: self.objectSupport.rawValue)) }
         if self.mayLackLimits { writer.varint(362, self.mayLackLimits ? 1 : 0) }
         if let value = self.allotment { do { let mark = writer.count; value.write(to: &writer); writer.header(361, since: mark) } }
@@ -3438,6 +3443,162 @@ extension EarlierUpdate: ProtobufMessage {
         if self.askedMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.askedMilliseconds)) }
         if self.run.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.run.rawValue)) }
         if self.fingerprint != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.fingerprint)) }
+    }
+}
+
+/// The ids that callers have chosen for the signals and updates of a function. `IDRecord` has the layout of the records.
+public struct ChosenIDs: ComparedByEncoding {
+    @usableFromInline final class Fields: @unchecked Sendable {
+        @usableFromInline var own: [UInt8]
+        @usableFromInline var followsFunction: Bool
+        @usableFromInline var firstStart: Optional<StartDigest>
+        @usableFromInline var earlier: [EarlierIDs]
+        init(own: [UInt8], followsFunction: Bool, firstStart: StartDigest?, earlier: [EarlierIDs]) {
+            self.own = own
+            self.followsFunction = followsFunction
+            self.firstStart = firstStart
+            self.earlier = earlier
+        }
+    }
+
+    @usableFromInline var _fields: Fields
+    /// The records of this run.
+    @inlinable public var own: [UInt8] {
+        _read { yield _fields.own }
+        _modify { _own(); yield &_fields.own }
+    }
+    /// The run before it in its chain was a function's, and has passed on the next two.
+    @inlinable public var followsFunction: Bool {
+        _read { yield _fields.followsFunction }
+        _modify { _own(); yield &_fields.followsFunction }
+    }
+    /// Of the chain; none: not known.
+    @inlinable public var firstStart: StartDigest? {
+        _read { yield _fields.firstStart }
+        _modify { _own(); yield &_fields.firstStart }
+    }
+    /// The oldest first.
+    @inlinable public var earlier: [EarlierIDs] {
+        _read { yield _fields.earlier }
+        _modify { _own(); yield &_fields.earlier }
+    }
+
+    public init(own: [UInt8] = [], followsFunction: Bool = false, firstStart: StartDigest? = nil, earlier: [EarlierIDs] = []) {
+        _fields = Fields(own: own, followsFunction: followsFunction, firstStart: firstStart, earlier: earlier)
+    }
+
+    @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(own: _fields.own, followsFunction: _fields.followsFunction, firstStart: _fields.firstStart, earlier: _fields.earlier) }
+}
+
+extension ChosenIDs: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__ChosenIDs
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__chosen_ids__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.ChosenIDs" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__chosen_ids__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            own: FieldReader.bytes(raw.pointee.own),
+            followsFunction: raw.pointee.follows_function != 0,
+            firstStart: try FieldReader.message(raw.pointee.first_start),
+            earlier: try FieldReader.list(raw.pointee.n_earlier, raw.pointee.earlier) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ChosenIDs.earlier") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.earlier.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.firstStart { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.followsFunction { writer.varint(2, self.followsFunction ? 1 : 0) }
+        if !self.own.isEmpty { writer.bytes(1, self.own) }
+    }
+}
+
+public struct EarlierIDs: ComparedByEncoding {
+    public var runID: String
+    public var closedMilliseconds: Int64
+    public var records: [UInt8]
+
+    public init(runID: String = "", closedMilliseconds: Int64 = 0, records: [UInt8] = []) {
+        self.runID = runID
+        self.closedMilliseconds = closedMilliseconds
+        self.records = records
+    }
+}
+
+extension EarlierIDs: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__EarlierIDs
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__earlier_ids__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.EarlierIDs" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__earlier_ids__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.EarlierIDs.run_id"),
+            closedMilliseconds: raw.pointee.closed_milliseconds,
+            records: FieldReader.bytes(raw.pointee.records))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.records.isEmpty { writer.bytes(3, self.records) }
+        if self.closedMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.closedMilliseconds)) }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
+    }
+}
+
+/// As `RequestDigest` computes it.
+public struct StartDigest: ComparedByEncoding {
+    public var name: UInt32
+    public var input: UInt32
+    public var notes: UInt32
+
+    public init(name: UInt32 = 0, input: UInt32 = 0, notes: UInt32 = 0) {
+        self.name = name
+        self.input = input
+        self.notes = notes
+    }
+}
+
+extension StartDigest: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__StartDigest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__start_digest__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.StartDigest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__start_digest__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            name: raw.pointee.name,
+            input: raw.pointee.input,
+            notes: raw.pointee.notes)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.notes != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.notes)) }
+        if self.input != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.input)) }
+        if self.name != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.name)) }
     }
 }
 
@@ -5450,6 +5611,8 @@ public struct ExecutionState: ComparedByEncoding {
     public var hasOnlyWaited: Bool
     /// A worker of our SDKs has had its first task, which has not completed yet.
     public var isTakenBySdk: Bool
+    /// From protocol level 11 on.
+    public var chosenIDs: Optional<ChosenIDs>
     /// The last completions from other groups that its chain has taken.
     public var takenDeliveries: [Int64]
     public var standalone: Optional<Standalone>
@@ -5475,7 +5638,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], sdkFormat: UInt32 = 0, waitMarkerEventID: Int64 = 0, decidedStep: DecidedStep? = nil, objectCall: ObjectCall? = nil, madeCalls: MadeCalls? = nil, passedTimeout: RunTimeout? = nil, hasOnlyWaited: Bool = false, isTakenBySdk: Bool = false, takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], sdkFormat: UInt32 = 0, waitMarkerEventID: Int64 = 0, decidedStep: DecidedStep? = nil, objectCall: ObjectCall? = nil, madeCalls: MadeCalls? = nil, passedTimeout: RunTimeout? = nil, hasOnlyWaited: Bool = false, isTakenBySdk: Bool = false, chosenIDs: ChosenIDs? = nil, takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -5549,6 +5712,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.passedTimeout = passedTimeout
         self.hasOnlyWaited = hasOnlyWaited
         self.isTakenBySdk = isTakenBySdk
+        self.chosenIDs = chosenIDs
         self.takenDeliveries = takenDeliveries
         self.standalone = standalone
         self.failedActivities = failedActivities
@@ -5672,6 +5836,7 @@ extension ExecutionState: ProtobufMessage {
             passedTimeout: try FieldReader.message(raw.pointee.passed_timeout),
             hasOnlyWaited: raw.pointee.has_only_waited != 0,
             isTakenBySdk: raw.pointee.is_taken_by_sdk != 0,
+            chosenIDs: try FieldReader.message(raw.pointee.chosen_ids),
             takenDeliveries: FieldReader.numbers(raw.pointee.n_taken_deliveries, raw.pointee.taken_deliveries),
             standalone: try Standalone.load(raw),
             failedActivities: try FieldReader.list(raw.pointee.n_failed_activities, raw.pointee.failed_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.failed_activities") },
@@ -5691,6 +5856,7 @@ extension ExecutionState: ProtobufMessage {
         if self.isTakenBySdk { writer.varint(722, self.isTakenBySdk ? 1 : 0) }
         if self.hasOnlyWaited { writer.varint(721, self.hasOnlyWaited ? 1 : 0) }
         if let value = self.passedTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(720, since: mark) } }
+        if let value = self.chosenIDs { do { let mark = writer.count; value.write(to: &writer); writer.header(640, since: mark) } }
         if let value = self.madeCalls { do { let mark = writer.count; value.write(to: &writer); writer.header(610, since: mark) } }
         switch self.standalone {
         case .object(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(601, since: mark) }

@@ -2721,8 +2721,10 @@ public struct NodeFacts: WireMessage {
     public var isArchiveDamaged: Bool
     /// Why it sends its clients away.
     public var unreadyReasons: [String]
+    /// Empty unless the cluster has stopped for its standby.
+    public var stopReason: String
 
-    public init(startedMilliseconds: Int64 = 0, memoryBytes: UInt64 = 0, cacheBytes: UInt64 = 0, cacheBytesMax: UInt64 = 0, diskFreeBytes: UInt64 = 0, certificateExpiryMilliseconds: Int64 = 0, backupMilliseconds: Int64 = 0, archiveLocation: String = "", archiveMilliseconds: Int64 = 0, problems: [String] = [], storeBytes: UInt64 = 0, archiveKeyIDs: [[UInt8]] = [], isArchiveDamaged: Bool = false, unreadyReasons: [String] = []) {
+    public init(startedMilliseconds: Int64 = 0, memoryBytes: UInt64 = 0, cacheBytes: UInt64 = 0, cacheBytesMax: UInt64 = 0, diskFreeBytes: UInt64 = 0, certificateExpiryMilliseconds: Int64 = 0, backupMilliseconds: Int64 = 0, archiveLocation: String = "", archiveMilliseconds: Int64 = 0, problems: [String] = [], storeBytes: UInt64 = 0, archiveKeyIDs: [[UInt8]] = [], isArchiveDamaged: Bool = false, unreadyReasons: [String] = [], stopReason: String = "") {
         self.startedMilliseconds = startedMilliseconds
         self.memoryBytes = memoryBytes
         self.cacheBytes = cacheBytes
@@ -2737,6 +2739,7 @@ public struct NodeFacts: WireMessage {
         self.archiveKeyIDs = archiveKeyIDs
         self.isArchiveDamaged = isArchiveDamaged
         self.unreadyReasons = unreadyReasons
+        self.stopReason = stopReason
     }
 }
 
@@ -2768,11 +2771,13 @@ extension NodeFacts: ProtobufMessage {
             storeBytes: raw.pointee.store_bytes,
             archiveKeyIDs: try FieldReader.list(raw.pointee.n_archive_key_ids, raw.pointee.archive_key_ids) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
             isArchiveDamaged: raw.pointee.is_archive_damaged != 0,
-            unreadyReasons: try FieldReader.list(raw.pointee.n_unready_reasons, raw.pointee.unready_reasons) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.NodeFacts.unready_reasons") })
+            unreadyReasons: try FieldReader.list(raw.pointee.n_unready_reasons, raw.pointee.unready_reasons) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.NodeFacts.unready_reasons") },
+            stopReason: try FieldReader.text(raw.pointee.stop_reason, "raftoral.NodeFacts.stop_reason"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.stopReason.isEmpty { writer.text(15, self.stopReason) }
         for element in self.unreadyReasons.reversed() { writer.text(14, element) }
         if self.isArchiveDamaged { writer.varint(13, self.isArchiveDamaged ? 1 : 0) }
         for element in self.archiveKeyIDs.reversed() { writer.bytes(12, element) }
@@ -2920,10 +2925,12 @@ public struct RunWait: WireMessage {
     public var query: String
     /// At most one.
     public var stuckChildren: [StuckChild]
+    /// As that of a problem.
+    public var cause: String
     /// Only if the run has children in other groups.
     public var runUUID: String
 
-    public init(runID: String = "", workflowID: String = "", reason: WaitReason = .unspecified, isStuck: Bool = false, summary: String = "", remedy: String = "", sinceMilliseconds: Int64 = 0, untilMilliseconds: Int64 = 0, attempt: Int32 = 0, activityID: String = "", taskQueue: String = "", query: String = "", stuckChildren: [StuckChild] = [], runUUID: String = "") {
+    public init(runID: String = "", workflowID: String = "", reason: WaitReason = .unspecified, isStuck: Bool = false, summary: String = "", remedy: String = "", sinceMilliseconds: Int64 = 0, untilMilliseconds: Int64 = 0, attempt: Int32 = 0, activityID: String = "", taskQueue: String = "", query: String = "", stuckChildren: [StuckChild] = [], cause: String = "", runUUID: String = "") {
         self.runID = runID
         self.workflowID = workflowID
         self.reason = reason
@@ -2937,6 +2944,7 @@ public struct RunWait: WireMessage {
         self.taskQueue = taskQueue
         self.query = query
         self.stuckChildren = stuckChildren
+        self.cause = cause
         self.runUUID = runUUID
     }
 }
@@ -2969,12 +2977,14 @@ extension RunWait: ProtobufMessage {
             taskQueue: try FieldReader.text(raw.pointee.task_queue, "raftoral.RunWait.task_queue"),
             query: try FieldReader.text(raw.pointee.query, "raftoral.RunWait.query"),
             stuckChildren: try FieldReader.list(raw.pointee.n_stuck_children, raw.pointee.stuck_children) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RunWait.stuck_children") },
+            cause: try FieldReader.text(raw.pointee.cause, "raftoral.RunWait.cause"),
             runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.RunWait.run_uuid"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runUUID.isEmpty { writer.text(350, self.runUUID) }
+        if !self.cause.isEmpty { writer.text(14, self.cause) }
         for element in self.stuckChildren.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(13, since: mark) } }
         if !self.query.isEmpty { writer.text(12, self.query) }
         if !self.taskQueue.isEmpty { writer.text(11, self.taskQueue) }

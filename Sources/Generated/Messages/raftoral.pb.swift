@@ -1566,6 +1566,8 @@ public struct ForwardedAnswer: WireMessage {
     public var message: String
     /// Google.protobuf.Any.
     public var details: [UInt8]
+    /// Likewise.
+    public var furtherDetails: [UInt8]
     /// Only for calls with `routing`.
     public var detour: Detour
     /// Of the group that was asked; 0: not known.
@@ -1581,11 +1583,12 @@ public struct ForwardedAnswer: WireMessage {
     /// Of the shard that has answered.
     public var hashRange: HashRange
 
-    public init(response: [UInt8] = [], code: UInt32 = 0, message: String = "", details: [UInt8] = [], detour: Detour = .noDetour, leaderNodeID: NodeID = 0, logMilliseconds: Int64 = 0, hasCounted: Bool = false, isFit: Bool = false, forbidsRepetition: Bool = false, hashRange: HashRange = 0) {
+    public init(response: [UInt8] = [], code: UInt32 = 0, message: String = "", details: [UInt8] = [], furtherDetails: [UInt8] = [], detour: Detour = .noDetour, leaderNodeID: NodeID = 0, logMilliseconds: Int64 = 0, hasCounted: Bool = false, isFit: Bool = false, forbidsRepetition: Bool = false, hashRange: HashRange = 0) {
         self.response = response
         self.code = code
         self.message = message
         self.details = details
+        self.furtherDetails = furtherDetails
         self.detour = detour
         self.leaderNodeID = leaderNodeID
         self.logMilliseconds = logMilliseconds
@@ -1615,6 +1618,7 @@ extension ForwardedAnswer: ProtobufMessage {
             code: raw.pointee.code,
             message: try FieldReader.text(raw.pointee.message, "raftoral.ForwardedAnswer.message"),
             details: FieldReader.bytes(raw.pointee.details),
+            furtherDetails: FieldReader.bytes(raw.pointee.further_details),
             detour: Detour(rawValue: Int32(truncatingIfNeeded: raw.pointee.detour.rawValue)),
             leaderNodeID: try FieldReader.identifier(raw.pointee.leader_node_id, "raftoral.ForwardedAnswer.leader_node_id"),
             logMilliseconds: raw.pointee.log_milliseconds,
@@ -1626,6 +1630,7 @@ extension ForwardedAnswer: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.furtherDetails.isEmpty { writer.bytes(20, self.furtherDetails) }
         if self.hashRange.rawValue != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.hashRange.rawValue)) }
         if self.forbidsRepetition { writer.varint(10, self.forbidsRepetition ? 1 : 0) }
         if self.isFit { writer.varint(9, self.isFit ? 1 : 0) }
@@ -5193,17 +5198,20 @@ public struct SignalWorkflowRequest: WireMessage {
     public var value: Optional<Payload>
     /// A repetition with the same id has no effect.
     public var requestID: String
+    /// A durable function keeps `request_id` across continue-as-new, even if it is a UUID.
+    public var hasChosenID: Bool
     /// Empty: default.
     public var namespace: String
     /// Names the run instead of run_id.
     public var runUUID: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, name: String = "", value: Payload? = nil, requestID: String = "", namespace: String = "", runUUID: String = "") {
+    public init(workflowID: String = "", runID: RunID? = nil, name: String = "", value: Payload? = nil, requestID: String = "", hasChosenID: Bool = false, namespace: String = "", runUUID: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.name = name
         self.value = value
         self.requestID = requestID
+        self.hasChosenID = hasChosenID
         self.namespace = namespace
         self.runUUID = runUUID
     }
@@ -5229,6 +5237,7 @@ extension SignalWorkflowRequest: ProtobufMessage {
             name: try FieldReader.text(raw.pointee.name, "raftoral.SignalWorkflowRequest.name"),
             value: try FieldReader.message(raw.pointee.value),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.SignalWorkflowRequest.request_id"),
+            hasChosenID: raw.pointee.has_chosen_id != 0,
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.SignalWorkflowRequest.namespace"),
             runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.SignalWorkflowRequest.run_uuid"))
     }
@@ -5236,6 +5245,7 @@ extension SignalWorkflowRequest: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
+        if self.hasChosenID { writer.varint(7, self.hasChosenID ? 1 : 0) }
         if !self.namespace.isEmpty { writer.text(6, self.namespace) }
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
         if let value = self.value { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }

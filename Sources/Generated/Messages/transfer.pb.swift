@@ -316,8 +316,10 @@ public struct UnrecordedState: WireMessage {
     public var dismissal: String
     public var isCancelledAfterEnd: Bool
     public var activities: [ActivityMarks]
+    /// What a function knows of the requests to its earlier runs.
+    public var chosenIDs: [UInt8]
 
-    public init(heldMilliseconds: Int64 = 0, signalIDs: [String] = [], updates: [RecentUpdate] = [], earlierUpdates: [RecentUpdate] = [], resetRequestID: String = "", origins: [StepOrigin] = [], awaitsFamilyMilliseconds: Int64 = 0, holdsRepairedActivities: Bool = false, plainFailuresEventID: Int64 = 0, dismissal: String = "", isCancelledAfterEnd: Bool = false, activities: [ActivityMarks] = []) {
+    public init(heldMilliseconds: Int64 = 0, signalIDs: [String] = [], updates: [RecentUpdate] = [], earlierUpdates: [RecentUpdate] = [], resetRequestID: String = "", origins: [StepOrigin] = [], awaitsFamilyMilliseconds: Int64 = 0, holdsRepairedActivities: Bool = false, plainFailuresEventID: Int64 = 0, dismissal: String = "", isCancelledAfterEnd: Bool = false, activities: [ActivityMarks] = [], chosenIDs: [UInt8] = []) {
         self.heldMilliseconds = heldMilliseconds
         self.signalIDs = signalIDs
         self.updates = updates
@@ -330,6 +332,7 @@ public struct UnrecordedState: WireMessage {
         self.dismissal = dismissal
         self.isCancelledAfterEnd = isCancelledAfterEnd
         self.activities = activities
+        self.chosenIDs = chosenIDs
     }
 }
 
@@ -359,11 +362,13 @@ extension UnrecordedState: ProtobufMessage {
             plainFailuresEventID: raw.pointee.plain_failures_event_id,
             dismissal: try FieldReader.text(raw.pointee.dismissal, "raftoral.UnrecordedState.dismissal"),
             isCancelledAfterEnd: raw.pointee.is_cancelled_after_end != 0,
-            activities: try FieldReader.list(raw.pointee.n_activities, raw.pointee.activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.UnrecordedState.activities") })
+            activities: try FieldReader.list(raw.pointee.n_activities, raw.pointee.activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.UnrecordedState.activities") },
+            chosenIDs: FieldReader.bytes(raw.pointee.chosen_ids))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.chosenIDs.isEmpty { writer.bytes(13, self.chosenIDs) }
         for element in self.activities.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(12, since: mark) } }
         if self.isCancelledAfterEnd { writer.varint(11, self.isCancelledAfterEnd ? 1 : 0) }
         if !self.dismissal.isEmpty { writer.text(10, self.dismissal) }

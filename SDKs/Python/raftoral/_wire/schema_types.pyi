@@ -2924,8 +2924,9 @@ class RunWait(_Base):
     task_queue: str
     query: str
     stuck_children: Final[RepeatedCompositeFieldContainer[StuckChild]]
+    cause: str
     run_uuid: str
-    def __init__(self, *, run_id: str | None = ..., workflow_id: str | None = ..., reason: int | str | None = ..., is_stuck: bool | None = ..., summary: str | None = ..., remedy: str | None = ..., since_milliseconds: int | None = ..., until_milliseconds: int | None = ..., attempt: int | None = ..., activity_id: str | None = ..., task_queue: str | None = ..., query: str | None = ..., stuck_children: Iterable[StuckChild | _Fields] | None = ..., run_uuid: str | None = ...) -> None: ...
+    def __init__(self, *, run_id: str | None = ..., workflow_id: str | None = ..., reason: int | str | None = ..., is_stuck: bool | None = ..., summary: str | None = ..., remedy: str | None = ..., since_milliseconds: int | None = ..., until_milliseconds: int | None = ..., attempt: int | None = ..., activity_id: str | None = ..., task_queue: str | None = ..., query: str | None = ..., stuck_children: Iterable[StuckChild | _Fields] | None = ..., cause: str | None = ..., run_uuid: str | None = ...) -> None: ...
 
 class StuckChild(_Base):
     run_id: str

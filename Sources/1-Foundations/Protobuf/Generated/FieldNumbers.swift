@@ -301,6 +301,7 @@ public enum UpdateField {
 /// Numbers of the fields of `temporal.api.update.v1.Input`.
 public enum UpdateInputField {
     @inlinable public static var header: UInt64 { 1 }
+    @inlinable public static var name: UInt64 { 2 }
     @inlinable public static var args: UInt64 { 3 }
 }
 
@@ -325,6 +326,7 @@ public enum CompletionField {
 
 /// Numbers of the fields of `temporal.api.workflowservice.v1.StartWorkflowExecutionRequest`.
 public enum StartField {
+    @inlinable public static var header: UInt64 { 16 }
     @inlinable public static var continuedFailure: UInt64 { 18 }
     @inlinable public static var lastCompletionResult: UInt64 { 19 }
 }

@@ -35,6 +35,12 @@ public struct GRPCStatus: Error, Equatable, Sendable, CustomStringConvertible {
         case unknownNamespace
         /// One workflow is busy, and no limit of the server is reached.
         case busyWorkflow
+        /// The id belongs to another request.
+        case idInUse
+        /// No node has a Swift workflow of the type.
+        case unknownType
+        /// The cluster has stopped for a planned switch to its standby.
+        case standbySwitch
         /// The group does not own the namespace or the run now. Between nodes a `Detour` says so.
         case moved
     }

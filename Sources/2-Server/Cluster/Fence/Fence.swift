@@ -177,11 +177,15 @@ package final class Fence: Lease {
         return true
     }
 
+    private var successorName: String { successor ?? state.stop?.successor ?? "" }
+    package var isSwitching: Bool { isStopped && successorName.isEmpty }
+
     package var problem: String? {
         if mayServe { return nil }
         if isStopped {
-            let name = successor ?? state.stop?.successor ?? ""
-            let cause = name.isEmpty ? "for a switch to its standby" : "because its standby has become cluster \(name)"
+            // The SDKs of release 0.6 know a switch by these words.
+            let cause =
+                isSwitching ? "for a switch to its standby" : "because its standby has become cluster \(successorName)"
             return "this cluster has stopped \(cause): send clients and workers to the new cluster"
         }
         if isLooking {

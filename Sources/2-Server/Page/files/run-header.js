@@ -30,7 +30,7 @@ const startAgainButton = ({ subject: { run }, history: { events: [first] } }) =>
 /** @param {RunState} state @param {Wait} wait */
 function waitButtons(state, wait) {
   const { subject, description, info, isWhole } = state;
-  const repair = isWhole && subject.hasFault && /non-determinism|no longer replays/.test(wait.summary ?? "") &&
+  const repair = isWhole && subject.hasFault && wait.cause === "non-determinism" &&
     actionButton("Reset to before the fault…", () => reset(subject));
   if (info.taskQueue === FUNCTION_QUEUE) return repair;
   const activity = description.pendingActivities?.find((found) => found.activityId === wait.activityId);
@@ -39,7 +39,7 @@ function waitButtons(state, wait) {
     repair,
     // A run that has never completed a task may have a misspelt type or queue.
     isWhole && !subject.resetPoints.length && /NO_WORKER|TASK_FAILS/.test(wait.reason ?? "") && startAgainButton(state),
-    (/NO_WORKER|BACKLOG/.test(wait.reason ?? "") || wait.query?.endsWith(" = 'not begun'")) &&
+    (/NO_WORKER|BACKLOG/.test(wait.reason ?? "") || wait.cause === "not begun") &&
       h("a.button", { href: href("queues", { name: wait.taskQueue }) }, "See queue"),
   ];
 }

@@ -44,9 +44,9 @@ function startForm(original) {
 
 /** @param {unknown} error @returns {never} */
 function explainTakenId(error) {
-  const { code, message } = asCallError(error);
+  const { code, details: [{ runId } = {}, { reason } = {}] } = asCallError(error);
   if (code !== ALREADY_EXISTS) throw error;
-  throw new Error(`${/running/.test(message) ? "A running" : "An ended"} workflow already has this id. `
+  throw new Error(`A workflow ${reason === "ID_IN_USE" ? "with another type, queue or input " : ""}already has this id: run ${runId}. `
     + 'Enter another id, or choose what should happen under "If the id is taken".');
 }
 
@@ -86,12 +86,15 @@ function open(heading, original, source) {
     async perform(values, requestId) {
       const request = form.apply(values);
       dropEmptyRetries(request);
-      const { runId, started } = await send("StartWorkflowExecution", { ...request, identity, requestId }).catch(explainTakenId);
+      // A copy under the id of its original is a second run on purpose.
+      if (request.workflowId === workflowId) request.workflowIdReusePolicy ??= "WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE";
+      const { runId, started, status } = await send("StartWorkflowExecution", { ...request, identity, requestId }).catch(explainTakenId);
       if (source && verdict(values).answer?.shouldDismiss) {
         await send("DismissFailure", { workflowId, runUuid: run, reason: `started again as ${clip(request.workflowId ?? "", 200)}` });
       }
       showOutcome(runHref({ workflowId: request.workflowId, runId }));
-      return started || values["id-conflict"] !== "use-existing" ? "The workflow has started." : "This workflow was already running.";
+      if (started) return "The workflow has started.";
+      return /RUNNING|PAUSED/.test(status ?? "") ? "This workflow was already running." : "This workflow has already run.";
     },
   });
 }

@@ -61,7 +61,7 @@ final class RoutedCall {
         guard router.group.isRunning else { return call.fail(CommandError.shuttingDown) }
         let method = request.method
         if let lease = router.answers.lease, lease.isStopped, method.needsLease, let problem = lease.problem {
-            return call.fail(.unavailable, problem)
+            return lease.refuse(call, with: GRPCStatus(.unavailable, problem))
         }
         let isLenient = method.acceptsUnfitReplica
         if mayServe, isLenient, routing.isForLeader { return serveHere(isFit: false) }

@@ -67,6 +67,7 @@ final class ServedCall: ServiceCall {
     func fail(_ status: GRPCStatus, details: StatusDetails?) {
         var outcome = failure(status)
         outcome.details = details?.encoded ?? []
+        outcome.furtherDetails = details?.further ?? []
         if status.isMoved { outcome.detour = .otherGroup }
         isFailureFinal = details != nil
         end(with: outcome)

@@ -77,6 +77,7 @@ extension ExecutionCommand.ImportRun: TransferCommand {
             }
             arrival.state = unrecorded.added(to: arrival.state, at: change.now)
         }
+        if !change.rules.keepsChosenIDs { arrival.state.forgetChosenIDs() }
         return .imported(try arrival.apply(&change))
     }
 }

@@ -166,7 +166,7 @@ package struct Deliveries {
             if case .started(_, let runID, _, _) = try engine.starts.apply(start, &change) {
                 return MessageAnswer(outcome: .done, runID: runID)
             }
-        } catch .alreadyStarted, .alreadyEnded {
+        } catch .alreadyStarted, .alreadyEnded, .otherStart {
             return MessageAnswer(outcome: .alreadyExists)
         } catch {}
         return MessageAnswer(outcome: engine.rules.namesRefusalsOfChildren ? .refused : .alreadyExists)

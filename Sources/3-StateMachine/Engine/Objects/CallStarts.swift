@@ -31,6 +31,7 @@ extension ObjectKeys {
             return nil
         }
         guard last.call.isOne else { throw last.alreadyStarted }
+        try start.requireSameCall(as: last, change)
         if let caller = start.parent {
             if last.state.objectCall?.saga?.excludes(SagaMark(header: start.request.header)) == true {
                 throw last.alreadyStarted
@@ -48,9 +49,10 @@ extension ObjectKeys {
         let lines = engine.scope.keyLines
         let count = lines[objectID].count
         guard count <= engine.scope.record[.keyBacklog] else {
-            throw .exhausted(
+            let reason =
                 "object '\(objectID)' has a backlog of \(count - 1) calls, and refuses more: try again later. "
-                    + "'raftoral object describe' shows the call that holds the key")
+                + "'raftoral object describe' shows the call that holds the key"
+            throw engine.rules.namesFullBacklogs ? .backlogFull(reason) : .exhausted(reason)
         }
         guard lines.callCount < KeyLines.openCallCountMax, count > 0 || lines.keys.count < KeyLines.busyKeyCountMax
         else {

@@ -26,7 +26,8 @@ final class ResetRun {
         (self.command, self.newest, self.namespace) = (command, newest, namespace)
         resumed = change.rules.resumesSteps ? command.repair : nil
         last = newest.flatMap { $0.state.firstRunID == base.state.firstRunID ? $0 : nil } ?? base
-        history = base.history.prefix(through: pointID - 1, blanking: Set(resumed?.blankedEventIDs ?? []))
+        let kept = base.history.prefix(through: pointID - 1, blanking: Set(resumed?.blankedEventIDs ?? []))
+        history = base.withoutIgnoredSeed(kept, change.rules)
         let timeout = base.request.workflowExecutionTimeout.milliseconds
         var rebuild = Rebuild(
             ExecutionState(

@@ -9,7 +9,9 @@ extension ExecutionCommand.RaiseLevel: GroupCommand {
         let readStore = engine.rules.readsStore
         engine.rules = Rules(level: max(engine.rules.level, level))
         if engine.rules.readsStore, !readStore { engine.rememberAllRuns() }
-        if engine.rules.fillsAllFields, !clusterID.isEmpty { engine.namespaces.setDefaultID(clusterID) }
+        guard engine.rules.fillsAllFields, !clusterID.isEmpty else { return .done }
+        engine.keepSeedOfDefault(beforeID: clusterID)
+        engine.namespaces.setDefaultID(clusterID)
         return .done
     }
 }

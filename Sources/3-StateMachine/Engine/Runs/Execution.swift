@@ -101,6 +101,7 @@ public final class Execution {
     private func noted(_ attributes: EventAttributes, _ change: borrowing Change) -> EventAttributes {
         guard change.rules.fillsAllFields else { return attributes }
         ExternalPayloads(run: self).count(in: attributes)
+        chosenIDs.note(attributes, id: history.nextEventID, change.rules)
         return attributes.naming(namespaceID)
     }
 

@@ -8,11 +8,16 @@ package struct HeaderFields {
 
     private let entries: [NumberedFields]
 
-    /// The header is a map in field 1, whose entries have their name in field 1 and a payload in field 2.
-    package init(_ header: [UInt8]) { entries = NumberedFields(header[...]).parts(1) }
+    package init(_ header: [UInt8]) { entries = NumberedFields(header[...]).parts(TemporalHeaderField.fields) }
 
-    /// The data of a payload, which is its field 2.
-    package subscript(name: String) -> String? {
-        entries.last { $0.text(1) == name }.map { NumberedFields($0.bytes(2)).text(2) }
+    /// The data of a payload.
+    package subscript(name: String) -> String? { payload(name).map { NumberedFields($0).text(PayloadField.data) } }
+
+    func payload(_ name: String) -> ArraySlice<UInt8>? {
+        entries.last { $0.text(MapEntryField.key) == name }?.bytes(MapEntryField.value)
+    }
+
+    func hasName(withPrefix prefix: String) -> Bool {
+        entries.contains { $0.bytes(MapEntryField.key).starts(with: prefix.utf8) }
     }
 }

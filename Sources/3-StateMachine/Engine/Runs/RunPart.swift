@@ -100,6 +100,7 @@ extension Execution {
         visitor.visit(call, &value)
         visitor.visit(calling, &value)
         visitor.visit(ending, &value)
+        visitor.visit(chosenIDs, &value)
     }
 
     @inline(__always)

@@ -28,6 +28,7 @@ package struct RunStarts {
         if let result = try engine.objects.admit(start, after: last, &change) { return result }
         let isReplacement = last?.isRunning == true
         if let last {
+            if let repeated = try start.repetition(of: last, change) { return repeated }
             // Whatever is said about the id: who asks again for an update gets its outcome.
             if let updateID = start.update?.request?.meta?.updateID, last.updates.knows(updateID, engine.rules) {
                 reached("a start repeats an update that the last run knows")
@@ -62,7 +63,7 @@ package struct RunStarts {
             }
             if last.isRunning {
                 if let result = try applyConflictPolicy(last, start, &change) { return result }
-            } else if !request.mayReuse(last.state.status) {
+            } else if !request.mayReuse(last.state.status) || start.runsOnce(after: last, change) {
                 throw .alreadyEnded(
                     workflowID: request.workflowID, runID: last.state.runID, startRequestID: last.request.requestID,
                     firstRunID: last.state.firstRunID)
@@ -153,6 +154,7 @@ package struct RunStarts {
         if let last, last.call.isOne { throw last.alreadyStarted }
         try engine.scope.requireDecision(on: asked.request.workflowID, change.rules)
         var start = asked
+        if let header = seededHeader(of: asked, after: last) { start.request.header = header }
         // A change copies the command and its request.
         if start.request.searchAttributes != nil {
             start.request.searchAttributes?.clean(engine.scope.record.searchAttributes, engine.rules)

@@ -231,6 +231,7 @@ package struct UpdatePart: RunPart {
 
     func reject(_ index: Int, _ failure: [UInt8], _ change: inout Change) {
         let update = run.state.updates.remove(at: index)
+        run.chosenIDs.forget(update: update.updateID)
         // The update has callbacks if it was accepted before a reset.
         run.callbacks.trigger(of: update, change)
         change.effects.append(.updateRejected(run.id.index, updateID: update.updateID, failure: failure))
@@ -478,9 +479,13 @@ extension ExecutionCommand.Update: AnyLevelCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let updateID = request.request?.meta?.updateID ?? ""
-        if let repeated = try engine.find(request.workflowExecution).updates.endedRun(
-            thatTook: updateID, ofAnyAge: followsTimeGap, change)
+        let named = try engine.find(request.workflowExecution)
+        if request.firstExecutionRunID.isEmpty || request.firstExecutionRunID == named.state.firstRunID,
+            let repeated = try named.chosenIDs.endedRun(thatTook: request.request, change)
         {
+            return repeated
+        }
+        if let repeated = named.updates.endedRun(thatTook: updateID, ofAnyAge: followsTimeGap, change) {
             return repeated
         }
         let run = try engine.find(request.workflowExecution, chain: request.firstExecutionRunID)

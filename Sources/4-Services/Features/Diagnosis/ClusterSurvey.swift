@@ -113,10 +113,8 @@ extension ClusterSurvey.Result {
         return !answer.diskProblem.isEmpty && !facts.unreadyReasons.isEmpty
     }
 
-    /// Nil unless a standby has replaced the cluster. A node's report has this only as the text of `Fence.problem`.
-    var stopReason: String? {
-        answers.values.flatMap { $0.facts?.problems ?? [] }.filter { $0.hasPrefix("this cluster has stopped ") }.min()
-    }
+    /// Nil unless a standby has replaced the cluster.
+    var stopReason: String? { answers.values.compactMap { $0.facts?.stopReason }.filter { !$0.isEmpty }.min() }
 
     /// - Parameter hasLeader: it has said who polls.
     /// - Parameter upgradeAdvice: nil unless members keep the cluster below the floor.

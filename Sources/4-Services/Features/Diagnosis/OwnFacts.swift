@@ -37,6 +37,7 @@ final class OwnFacts: GroupService {
         measureDisk { [self, workflows] in
             let expiry = node.configuration.metrics.value(ofGauge: "raftoral_tls_certificate_expiry_seconds") ?? 0
             let condition = node.condition()
+            let lease = workflows.router?.answers.lease
             let facts = NodeFacts(
                 startedMilliseconds: startedMilliseconds, memoryBytes: node.residentByteCount(),
                 cacheBytes: UInt64(clamping: workflows.engine.cache.byteCount),
@@ -49,7 +50,8 @@ final class OwnFacts: GroupService {
                     ? 0 : node.clock.wallMilliseconds - Int64(node.archive.ageMilliseconds),
                 problems: node.problems.sentences, storeBytes: workflows.group.storeByteCount,
                 archiveKeyIDs: node.archive.keyIDs, isArchiveDamaged: node.archive.isDamaged,
-                unreadyReasons: condition.unreadyReasons)
+                unreadyReasons: condition.unreadyReasons,
+                stopReason: lease?.isStopped == true ? lease?.problem ?? "" : "")
             call.respond(
                 GetNodeReportResponse(
                     nodeID: node.id, clusterID: node.clusterID, version: Version.text, facts: facts,

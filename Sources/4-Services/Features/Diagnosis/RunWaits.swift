@@ -66,7 +66,7 @@ extension WaitSurvey {
             summary: run.sdk.format > 0 && !said.isEmpty ? said.shortened(to: 200) : explanation.summary,
             remedy: explanation.remedy, sinceMilliseconds: wait.sinceMilliseconds,
             untilMilliseconds: wait.untilMilliseconds, attempt: wait.attempt, activityID: wait.activityID,
-            taskQueue: wait.queue, query: Explanation.query(group, reason))
+            taskQueue: wait.queue, query: Explanation.query(group, reason), cause: group.cause)
         if wait.kind == .key { (answer.summary, answer.remedy, _) = try explainKey(of: run, reasons) }
         return answer
     }

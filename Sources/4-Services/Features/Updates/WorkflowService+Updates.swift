@@ -20,7 +20,7 @@ extension WorkflowService {
         guard accept(texts, request.input, call) else { return }
         findCurrent(request, call) { run in
             let input = Temporal.Input(name: request.name, args: run.arguments(request.input))
-            let updateID = request.requestID.isEmpty ? node.makeRequestID() : request.requestID
+            let updateID = request.requestID.isEmpty ? node.makeRunID() : request.requestID
             let asked = Temporal.Request(meta: .init(updateID: updateID, identity: "raftoral"), input: input.encoded())
             guard !run.isSwiftWorkflow else { return send(asked, to: run, call) }
             let calls = UpdateCalls(workflows: workflows, namespace: namespace)

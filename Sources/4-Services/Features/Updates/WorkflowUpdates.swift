@@ -61,7 +61,8 @@ struct UpdateCalls: NamespaceService {
         var request = asked
         request.namespace = ""
         var meta = request.request?.meta ?? Temporal.Meta()
-        if meta.updateID.isEmpty { meta.updateID = node.makeRequestID() }
+        // Any id but a UUID would count as chosen.
+        if meta.updateID.isEmpty { meta.updateID = node.makeRunID() }
         request.request?.meta = meta
         request.request?.completionCallbacks = asked.callbacks.withLowerCaseHeaders
         return request
@@ -90,16 +91,24 @@ struct UpdateCalls: NamespaceService {
         of updateID: String, in workflowID: String, by result: ExecutionResult, _ call: any ServiceCall,
         _ body: @escaping (LogIndex) -> Void
     ) {
-        if case .updating(let taker) = result { return body(taker) }
-        guard case .updatedBeforeImport(let runID) = result else { return call.fail(CommandError.unreadable) }
+        let (runID, loss): (String, String)
+        switch result {
+        case .updating(let taker): return body(taker)
+        case .updatedEarlier(let id):
+            runID = id
+            loss = ", so it does not run again. This cluster lacks that run, and so the outcome"
+        case .updatedBeforeImport(let id):
+            runID = id
+            loss =
+                " before the workflow was imported, so it does not run again. This cluster lacks its outcome: read it in "
+                + "that run's history on the source"
+        default: return call.fail(CommandError.unreadable)
+        }
         runs.lookUp(.workflow(id: workflowID, runID: runID), in: namespace, for: call) { run in
             if let run, run.updates.all.contains(where: { $0.updateID.isExactly(updateID) }) {
                 return body(run.id.index)
             }
-            call.fail(
-                .failedPrecondition,
-                "run \(runID) has accepted update '\(updateID)' before the workflow was imported, so it does not run "
-                    + "again. This cluster lacks its outcome: read it in that run's history on the source")
+            call.fail(.failedPrecondition, "run \(runID) has accepted update '\(updateID)'\(loss)")
         }
     }
 

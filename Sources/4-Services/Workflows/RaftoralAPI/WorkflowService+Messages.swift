@@ -2,6 +2,7 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralModel
+import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTemporalMessages
 
@@ -14,7 +15,9 @@ extension WorkflowService {
         func send(to run: Execution) {
             let signal = Temporal.SignalWorkflowExecutionRequest(
                 workflowExecution: run.execution, signalName: request.name, input: run.arguments(request.value),
-                identity: "raftoral", requestID: request.requestID)
+                identity: "raftoral", requestID: request.requestID,
+                header: request.hasChosenID && !run.isSwiftWorkflow
+                    ? [UInt8]().setting(header: SDKName.chosenIDHeader) : [])
             propose(.signal(request: signal), to: run, call, again: send) { _ in
                 call.respond(SignalWorkflowResponse())
             }

@@ -2,7 +2,9 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralModel
+import RaftoralProtobuf
 import RaftoralRouter
+import RaftoralTransport
 
 /// `raftoral.WorkflowService`. It starts Swift workflows, and finds the runs of both kinds.
 package struct WorkflowService: NamespaceService {
@@ -70,10 +72,10 @@ package struct WorkflowService: NamespaceService {
                 return workflows.read(for: call) { _ in self.start(call, request, isCurrent: true) }
             }
             let asked = request.version == 0 ? "" : " version \(request.version)"
-            return call.fail(
-                .notFound,
+            let message =
                 "workflow type '\(request.type)'\(asked) is not registered on node \(node.id); it has: "
-                    + hosts.knownTypes)
+                + hosts.knownTypes
+            return call.fail(GRPCStatus(.notFound, message), details: .reason(.unknownType))
         }
         if let options = request.options, !accept(options, call) { return }
         let start = Command.Start(

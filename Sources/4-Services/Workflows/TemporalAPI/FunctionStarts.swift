@@ -1,7 +1,9 @@
 import RaftoralEngine
 import RaftoralEngineMessages
+import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTemporalMessages
+import RaftoralTransport
 
 // Clients of the public contract start functions inside nodes by a queue that is reserved for them.
 extension TemporalService {
@@ -15,10 +17,8 @@ extension TemporalService {
         let type = start.request.workflowType.name
         let function = function(type, call)
         guard function.version > 0 else {
-            call.fail(
-                .invalidArgument,
-                "node \(node.id) has no Swift workflow '\(type)'; it has: \(workflows.hosts.knownTypes)"
-            )
+            let message = "node \(node.id) has no Swift workflow '\(type)'; it has: \(workflows.hosts.knownTypes)"
+            call.fail(GRPCStatus(.invalidArgument, message), details: .reason(.unknownType))
             return nil
         }
         var start = start

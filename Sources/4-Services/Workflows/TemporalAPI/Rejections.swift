@@ -14,7 +14,7 @@ extension ExecutionRejection {
         switch self {
         case .notFound(let reason): .init(.notFound, reason)
         case .invalid(let reason): .init(.invalidArgument, reason)
-        case .exhausted(let reason): .init(.resourceExhausted, reason)
+        case .exhausted(let reason), .backlogFull(let reason): .init(.resourceExhausted, reason)
         case .precondition(let reason), .notReady(let reason): .init(.failedPrecondition, reason)
         case .exists(let reason): .init(.alreadyExists, reason)
         case .unavailable(let reason): .init(.unavailable, reason)
@@ -33,6 +33,17 @@ extension ExecutionRejection {
                 .alreadyExists,
                 "\(kind.noun) execution already started: run \(runID) has this id. Choose another id, or other id policies"
             )
+        case .otherStart(let workflowID, let runID, _, _):
+            .init(
+                .alreadyExists,
+                "the id '\(workflowID)' is in use by run \(runID), which was started with another function, method, queue "
+                    + "or input: look at that run, or choose another id")
+        case .idInUse(let kind, let id, let runID, let eventID):
+            .init(
+                .alreadyExists,
+                "the id '\(id)' is in use by \(kind == .signal ? "a signal" : "an update") with another name or input"
+                    + "\(eventID > 0 ? ", event \(eventID)" : "") of run \(runID): look at that run, or choose another id"
+            )
         case .alreadyStarted(let workflowID, let runID, _, _):
             .init(.alreadyExists, "Workflow execution is already running. WorkflowId: \(workflowID), RunId: \(runID).")
         case .alreadyEnded(let workflowID, let runID, _, _):
@@ -47,6 +58,15 @@ extension ExecutionRejection {
         switch self {
         case .notFound, .invalid, .precondition, .exists, .outdated, .unavailable, .endpointExists, .moved: nil
         case .exhausted: .init(Temporal.ResourceExhaustedFailure(cause: .concurrentLimit, scope: .namespace))
+        case .backlogFull: Self.exhausted("").details?.adding(.reason(.backlogFull))
+        case .idInUse(_, _, let runID, let eventID):
+            .reason(
+                .idInUse, [(SDKName.firstRunKey, runID)] + (eventID > 0 ? [(SDKName.firstEventKey, "\(eventID)")] : []))
+        case .otherStart(_, let runID, let requestID, let first):
+            StatusDetails(
+                Temporal.WorkflowExecutionAlreadyStartedFailure(
+                    startRequestID: requestID, runID: runID, firstExecutionRunID: first)
+            ).adding(.reason(.idInUse, [(SDKName.firstRunKey, first), (SDKName.firstEventKey, "1")]))
         case .closing: .init(Temporal.ResourceExhaustedFailure(cause: .busyWorkflow, scope: .namespace))
         case .notReady: .init("temporal.api.errordetails.v1.WorkflowNotReadyFailure", [])
         case .namespaceNotFound(let name): .namespaceNotFound(name)

@@ -1,8 +1,10 @@
 import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
+import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTemporalMessages
+import RaftoralTransport
 
 // Reading histories: page by page, and waiting for what comes next. This is how clients wait for results.
 extension TemporalService {
@@ -16,10 +18,10 @@ extension TemporalService {
         guard call.accept(request.execution) else { return }
         workflows.read(for: call) { _ in
             guard request.historyEventFilterType == .closeEvent || !isFromLostTime(request.nextPageToken) else {
-                return call.fail(
-                    .failedPrecondition,
+                // The SDKs of release 0.6 know this error by its first words.
+                let message =
                     "time went back in a restore or promotion, so earlier pages may have lost events: read again without next_page_token"
-                )
+                return call.fail(GRPCStatus(.failedPrecondition, message), details: .reason(.historyRewound))
             }
             let token = request.nextPageToken == Self.firstPageToken ? [] : request.nextPageToken
             find(request.execution, token, skipsExported: request.skipArchival, call) { run, first in

@@ -2,6 +2,7 @@ import FoundationEssentials
 import RaftoralArguments
 import RaftoralBase
 import RaftoralMessages
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 extension WorkflowCommands {
@@ -13,24 +14,41 @@ extension WorkflowCommands {
         @Include var target: RunTarget
         @Argument(help: "The signal's name.") var name: String
         @Include var arguments: InputOptions
-        @Option(help: "An id for this signal, so that a retry does not send it twice.") var requestID: String = ""
+        @Option(
+            "--signal-id --request-id",
+            help:
+                "An id for this signal, so that a retry does not send it twice. A function refuses another signal under it."
+        )
+        var signalID: String = ""
         @Include var options: ClientOptions
 
+        /// The node asks for a retry while the first signal under a chosen id is not in the history yet.
+        private func send(_ request: some MethodRequest, _ client: ClusterClient) async throws(ClientFailure) {
+            if signalID.isEmpty {
+                try await client.write(request)
+            } else {
+                _ = try await LongPoll(client, seconds: options.timeout, late: "The signal '\(name)' was not confirmed")
+                    .call(request, kind: .write)
+            }
+        }
+
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let requestID = requestID.isEmpty ? UUID().uuidString : requestID
+            let requestID = signalID.isEmpty ? UUID().uuidString : signalID
             // Raftoral's own call takes only one argument.
             if arguments.count > 1 {
                 try await client.refuseSwift(target, "its signals take one argument")
-                try await client.write(
+                try await send(
                     Temporal.SignalWorkflowExecutionRequest(
                         namespace: target.scope.name, workflowExecution: try await client.execution(target),
-                        signalName: name, input: try arguments.payloads(), identity: "raftoral", requestID: requestID))
+                        signalName: name, input: try arguments.payloads(), identity: "raftoral", requestID: requestID,
+                        header: header(forID: signalID)), client)
             } else {
-                try await client.write(
-                    SignalWorkflowRequest(
-                        workflowID: target.id,
-                        runID: try await client.shortID(target.run, of: target.id, in: target.namespace), name: name,
-                        value: try arguments.values().first, requestID: requestID, namespace: target.namespace))
+                var request = SignalWorkflowRequest(
+                    workflowID: target.id,
+                    runID: try await client.shortID(target.run, of: target.id, in: target.namespace), name: name,
+                    value: try arguments.values().first, requestID: requestID, namespace: target.namespace)
+                request.hasChosenID = !signalID.isEmpty
+                try await send(request, client)
             }
             client.report(["workflowID": target.id, "signal": name], "✓ \(target.id) has the signal '\(name)'")
         }
@@ -85,7 +103,7 @@ extension WorkflowCommands {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             if arguments.count > 1 { try await client.refuseSwift(target, "its updates take one argument") }
             let id = updateID.isEmpty ? UUID().uuidString.lowercased() : updateID
-            let input = Temporal.Input(name: name, args: try arguments.payloads())
+            let input = Temporal.Input(header: header(forID: updateID), name: name, args: try arguments.payloads())
             // Only the same run recognizes a repeated update, so every attempt names the run.
             var request = Temporal.UpdateWorkflowExecutionRequest(
                 namespace: target.scope.name, workflowExecution: try await client.pinnedExecution(target),
@@ -149,6 +167,9 @@ extension WorkflowCommands {
         }
     }
 }
+
+/// Tells a durable function that the user has chosen the id, so that it keeps even a UUID across continue-as-new.
+private func header(forID id: String) -> [UInt8] { id.isEmpty ? [] : [UInt8]().setting(header: SDKName.chosenIDHeader) }
 
 /// The result of a query or an update.
 private struct HandlerView: Encodable {

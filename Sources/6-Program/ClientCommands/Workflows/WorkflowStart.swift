@@ -11,6 +11,8 @@ extension WorkflowCommands {
         static let info = CommandInfo(
             name: "start", summary: "Start a workflow.",
             details: """
+                The id of a durable function runs once: a repeated start gets the first run, and a start with another
+                type, queue or input is refused. '--id-reuse allow-duplicate' runs it again after its end.
                 Examples:
                   raftoral workflow start --type Greet --task-queue hello --input '"Ada"' --wait
                   raftoral workflow start --like order-17 --task-queue orders
@@ -85,9 +87,10 @@ extension WorkflowCommands {
                     .adding("Another --id makes a second workflow, which repeats every step.")
                     .adding("If the workflow is still running, --id-conflict terminate-existing replaces it.")
             }
-            guard taskQueue == nil, like == nil, failure.code == .notFound || failure.code == .invalidArgument,
-                failure.text.contains("'\(type ?? "")'")
-            else { return failure }
+            if failure.cause == .idInUse, signal == nil {
+                return failure.adding("To run the id again after its end, add --id-reuse allow-duplicate.")
+            }
+            guard taskQueue == nil, like == nil, failure.cause == .unknownType else { return failure }
             return failure.adding("For a workflow of a Temporal SDK, give the --task-queue of its workers.")
         }
 
@@ -109,8 +112,19 @@ extension WorkflowCommands {
             }
             if arguments.isGiven { request.input = try arguments.payloads() }
             if queue == Execution.functionQueue, request.input.isEmpty { request.input = Payload.null.list }
+            // A copy under the id of its original is a second run on purpose.
+            if request.workflowID == like { request.workflowIDReusePolicy = .allowDuplicate }
             settings.apply(to: &request)
+            if queue != Execution.functionQueue { request.header = header(from: request.header) }
             return request
+        }
+
+        /// Tells a durable function which ids the user has chosen. A copy must not inherit the seed of its original.
+        private func header(from copied: [UInt8]) -> [UInt8] {
+            let asksForSeed =
+                signal == nil && !(id + requestID).isEmpty || HeaderFields(copied)[SDKName.seedHeader] != nil
+            let header = asksForSeed ? copied.setting(header: SDKName.seedHeader) : copied
+            return signal == nil || requestID.isEmpty ? header : header.setting(header: SDKName.chosenIDHeader)
         }
 
         private func copy(_ workflow: String, _ client: ClusterClient) async throws(ClientFailure)
@@ -184,6 +198,7 @@ extension WorkflowCommands {
             } else {
                 let answer = try await client.write(request)
                 result = Started(workflowID: request.workflowID, runUUID: answer.runID, started: answer.started)
+                result.hasEnded = ![.unspecified, .running, .paused].contains(answer.status)
             }
             guard options.output == .json else { return result }
             // The workflow has started, so a failure to look up its short id must not fail the command.
@@ -198,8 +213,12 @@ private struct Started: Encodable {
     var workflowID, runUUID: String
     var runID: String?
     var started: Bool?
+    var hasEnded = false
+
+    private enum CodingKeys: CodingKey { case workflowID, runUUID, runID, started }
 
     var line: String {
-        "▶ \(workflowID), run \(runUUID.isEmpty ? runID ?? "" : runUUID)\(started == false ? " (already running)" : "")"
+        let note = started != false ? "" : hasEnded ? " (already ended)" : " (already running)"
+        return "▶ \(workflowID), run \(runUUID.isEmpty ? runID ?? "" : runUUID)\(note)"
     }
 }

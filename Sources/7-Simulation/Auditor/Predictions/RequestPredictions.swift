@@ -114,7 +114,8 @@ extension Predictions {
                 retryPolicy: asked.retryPolicy?.withDefaults ?? .init(),
                 attempt: 1, cronSchedule: asked.cronSchedule, firstWorkflowTaskBackoff: .of(delay),
                 memo: asked.memo?.encoded() ?? [],
-                searchAttributes: asked.searchAttributes?.encoded() ?? [], header: asked.header,
+                searchAttributes: asked.searchAttributes?.encoded() ?? [],
+                header: Auditor.seed(in: asked.header) == nil ? asked.header : run.start.header,
                 workflowID: asked.workflowID,
                 priority: asked.priority))
         expect.equal(

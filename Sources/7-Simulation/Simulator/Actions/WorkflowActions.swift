@@ -3,6 +3,7 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralOperatorMessages
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 // What the clients of workflows do. `raftoral` in place of a run calls Raftoral's own API.
@@ -20,6 +21,7 @@ extension Action {
             case "failedOnly": request.workflowIDReusePolicy = .allowDuplicateFailedOnly
             default: break
             }
+            if step[1] == "plain" { request.header = request.header.setting(header: Auditor.seedHeader) }
             let call = clients.call(.start, step)
             call.mustAct = step[2] != "useExisting"
             let runID = await clients.write(request, step, noting: [call])?.runID

@@ -103,6 +103,9 @@ extension InjectedBug {
         planBug("a worker keeps its cache after a restore", Rule.decisionsFollowHistory, [.backups]) {
             $0.bugs = [.forgetsRestores]
         },
+        planBug("a restore changes the seed of keys", Rule.seedsOutlastRestores, [.backups]) {
+            $0.bugs = [.changesSeeds]
+        },
         planBug("a new memo is lost", Rule.commandsAreRecorded, [.attributes]) {
             $0.distortion = distortingCommands {
                 if case .modifyWorkflowPropertiesCommandAttributes = $0 { nil } else { $0 }

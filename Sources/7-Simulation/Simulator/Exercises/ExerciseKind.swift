@@ -11,6 +11,7 @@ enum ExerciseKind: String, CaseIterable {
     case workflowJob, signalJob, endingJob, activityJob, stoppedJob, standalone, controls, routing, operations,
         registers
     case timeouts, cancellations, fullHistories, delays
+    case messageIDs, startIDs
 
     var rule: Rule {
         switch self {
@@ -28,6 +29,8 @@ enum ExerciseKind: String, CaseIterable {
         case .cancellations: .blockedRunsEnd
         case .fullHistories: .fullFunctionsStall
         case .delays: .childrenKeepDelays
+        case .messageIDs: .idsOutlastRuns
+        case .startIDs: .idsStartOnce
         }
     }
 
@@ -61,6 +64,8 @@ enum ExerciseKind: String, CaseIterable {
         case .controls: try await ControlExercise(client).play()
         case .routing: try await RoutingExercise(client).play()
         case .operations: try await OperationExercise(client).play()
+        case .messageIDs: try await IDExercise(client: client).playMessages()
+        case .startIDs: try await IDExercise(client: client).playStarts()
         case .registers: try await VariableExercise(client: client).play()
         case .timeouts: try await EndExercise(client).playTimeouts()
         case .cancellations: try await EndExercise(client).playCancellations()

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralProtobuf
 import RaftoralTransport
 
@@ -75,8 +76,11 @@ final class AppChannel {
         let (path, sentAt) = (Request.methodPath, outside.now)
         let (stretch, timeout) = (stretch, min(stretch * timeout, Self.timeoutMax))
         link.openCallCount += 1
-        let result: Result<[UInt8], GRPCStatus> = await completed {
-            _ = link.channel.unary(path, request.encoded(), metadata: Metadata(), timeout: timeout, completion: $0)
+        let result: Result<[UInt8], GRPCStatus> = await completed { resume in
+            weak var sent: ClientCall?
+            sent = link.channel.unary(path, request.encoded(), metadata: Metadata(), timeout: timeout) { result in
+                resume(result.mapError { $0.explained(by: sent) })
+            }
         }
         link.openCallCount -= 1
         outside.didAnswer(path, from: link.address, result)
@@ -105,7 +109,7 @@ final class AppChannel {
     }
 
     private func heed(_ status: GRPCStatus, of link: Link) {
-        if status.message.contains("for a switch to its standby") {
+        if status.cause == .standbySwitch {
             (announcedAt, switchEnd) = (outside.now, outside.now + Self.switchTimeMax)
         }
         if [.unavailable, .deadlineExceeded].contains(status.code) { link.failureCount += 1 }

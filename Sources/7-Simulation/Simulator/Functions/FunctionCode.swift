@@ -20,7 +20,7 @@ struct FunctionCode {
     static let lease = Nanoseconds.seconds(10)
     /// `sdk_name` and `lang_used_flags` of `temporal.api.sdk.v1.WorkflowTaskCompletedMetadata`.
     static let metadata = field(3, Array("raftoral-simulator".utf8)) + field(2, [3])
-    static let header = field(1, field(1, Array("raftoral-format-3".utf8)) + field(2, []))
+    static let header = field(1, field(1, Array("\(SDKName.formatHeaderPrefix)3".utf8)) + field(2, []))
     static let workerKey = "app/raftoral-3"
 
     private static let leaseDuration = Temporal.Duration(milliseconds: Int64(lease / 1_000_000))
@@ -88,8 +88,8 @@ struct FunctionCode {
     {
         var policy = Temporal.RetryPolicy(initialInterval: .init(seconds: 1), maximumAttempts: stage.attemptCount)
         policy.nonRetryableErrorTypes =
-            (stage == .pausing ? [OnMaxAttempts.pause.errorType] : []) + ["RaftoralOnTimeout:wait"]
-        let ticket = Temporal.Payload(metadata: ["encoding": Array("raftoral/ticket".utf8)])
+            (stage == .pausing ? [OnMaxAttempts.pause.errorType] : []) + [SDKName.ownTimeoutEntry]
+        let ticket = Temporal.Payload(metadata: ["encoding": Array(SDKName.ticketEncoding.utf8)])
         return .scheduleActivityTaskCommandAttributes(
             .init(
                 activityID: id, activityType: .init(name: "\(stage) \(milliseconds)"), taskQueue: queue,

@@ -37,6 +37,13 @@ struct ObjectCode {
 
     static func object(_ key: String) -> ObjectID { ObjectID(className: className, key: key) }
 
+    /// The input of an app with a codec. The node cannot compare it, so every call joins the one that has its id. `IDExercise` has
+    /// the calls that it refuses.
+    static func encoded(_ text: String) -> [UInt8] {
+        let payload = Temporal.Payload(metadata: ["encoding": Array("binary/encrypted".utf8)], data: Array(text.utf8))
+        return Temporal.Payloads(payloads: [payload]).encoded()
+    }
+
     /// A call has its method and its delay. A workflow has a style, an id and a method for each of its calls.
     private var input: [String] {
         guard case .workflowExecutionStartedEventAttributes(let start) = events.first?.attributes else { return [] }
@@ -127,13 +134,13 @@ struct ObjectCode {
         let delay = style == .postponed ? delayMilliseconds : 0
         var child = Temporal.StartChildWorkflowExecutionCommandAttributes(
             workflowID: id, workflowType: .init(name: className), taskQueue: queue,
-            input: Temporal.payloads(text: "\(method) \(delay)"), workflowTaskTimeout: WorkflowCode.taskTimeout,
+            input: encoded("\(method) \(delay)"), workflowTaskTimeout: WorkflowCode.taskTimeout,
             parentClosePolicy: style == .awaited ? .terminate : .abandon)
         if style == .undoing { child.control = ObjectNotes.compensationControl }
         if delay > 0 {
             // A header has the encoding of a memo.
             let payload = Temporal.Payload(data: Array("\(delay)".utf8))
-            child.header = Temporal.Memo(fields: ["raftoral-delay": payload.encoded()]).encoded()
+            child.header = Temporal.Memo(fields: [SDKName.delayHeader: payload.encoded()]).encoded()
         }
         return .startChildWorkflowExecutionCommandAttributes(child)
     }

@@ -59,7 +59,7 @@ struct ObjectStep {
     private func request(_ id: String, type: String, input: String) -> Temporal.StartWorkflowExecutionRequest {
         .init(
             namespace: ObjectCode.namespace, workflowID: id, workflowType: .init(name: type),
-            taskQueue: ObjectCode.queue, input: Temporal.payloads(text: input),
+            taskQueue: ObjectCode.queue, input: ObjectCode.encoded(input),
             workflowTaskTimeout: WorkflowCode.taskTimeout, requestID: step.tag)
     }
 

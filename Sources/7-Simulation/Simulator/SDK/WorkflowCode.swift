@@ -183,7 +183,7 @@ struct WorkflowCode {
         return message("Response", response.encoded(), of: updateID)
     }
 
-    private static func message(_ type: String, _ body: [UInt8], of updateID: String) -> Temporal.Message {
+    static func message(_ type: String, _ body: [UInt8], of updateID: String) -> Temporal.Message {
         .init(
             id: "\(updateID)/\(type)", protocolInstanceID: updateID,
             body: .init(typeUrl: "type.googleapis.com/temporal.api.update.v1.\(type)", value: body))

@@ -88,6 +88,9 @@ typedef struct Raftoral__Engine__ReportTrouble Raftoral__Engine__ReportTrouble;
 typedef struct Raftoral__Engine__ListPosition Raftoral__Engine__ListPosition;
 typedef struct Raftoral__Engine__ForgetUpdate Raftoral__Engine__ForgetUpdate;
 typedef struct Raftoral__Engine__EarlierUpdate Raftoral__Engine__EarlierUpdate;
+typedef struct Raftoral__Engine__ChosenIDs Raftoral__Engine__ChosenIDs;
+typedef struct Raftoral__Engine__EarlierIDs Raftoral__Engine__EarlierIDs;
+typedef struct Raftoral__Engine__StartDigest Raftoral__Engine__StartDigest;
 typedef struct Raftoral__Engine__UpdateExecution Raftoral__Engine__UpdateExecution;
 typedef struct Raftoral__Engine__ResetExecution Raftoral__Engine__ResetExecution;
 typedef struct Raftoral__Engine__ResetExecution__LastChildRunsEntry Raftoral__Engine__ResetExecution__LastChildRunsEntry;
@@ -1268,6 +1271,10 @@ struct  Raftoral__Engine__NamespaceRecord
    * from protocol level 10 on
    */
   Raftoral__Engine__ObjectSupport object_support;
+  /*
+   * from protocol level 11 on: the id that `default` had before its first restore
+   */
+  char *first_id;
   Raftoral__Engine__NamespaceRecord__ColdBoxCase cold_box_case;
   union {
     Raftoral__Engine__ColdStorage *cold_storage;
@@ -1275,7 +1282,7 @@ struct  Raftoral__Engine__NamespaceRecord
 };
 #define RAFTORAL__ENGINE__NAMESPACE_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__namespace_record__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_NOTHING, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL, 0, 0, 0, 0, 0, RAFTORAL__ENGINE__OBJECT_SUPPORT__OBJECT_SUPPORT_UNDECIDED, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_NOTHING, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL, 0, 0, 0, 0, 0, RAFTORAL__ENGINE__OBJECT_SUPPORT__OBJECT_SUPPORT_UNDECIDED, (char *)protobuf_c_empty_string, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
 
 
 /*
@@ -2187,6 +2194,62 @@ struct  Raftoral__Engine__EarlierUpdate
 #define RAFTORAL__ENGINE__EARLIER_UPDATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__earlier_update__descriptor) \
     , 0, 0, 0, (char *)protobuf_c_empty_string }
+
+
+/*
+ * The ids that callers have chosen for the signals and updates of a function. `IDRecord` has the layout of the records.
+ */
+struct  Raftoral__Engine__ChosenIDs
+{
+  ProtobufCMessage base;
+  /*
+   * the records of this run
+   */
+  ProtobufCBinaryData own;
+  /*
+   * the run before it in its chain was a function's, and has passed on the next two
+   */
+  protobuf_c_boolean follows_function;
+  /*
+   * of the chain; none: not known
+   */
+  Raftoral__Engine__StartDigest *first_start;
+  /*
+   * the oldest first
+   */
+  size_t n_earlier;
+  Raftoral__Engine__EarlierIDs **earlier;
+};
+#define RAFTORAL__ENGINE__CHOSEN_IDS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__chosen_ids__descriptor) \
+    , {0,NULL}, 0, NULL, 0,NULL }
+
+
+struct  Raftoral__Engine__EarlierIDs
+{
+  ProtobufCMessage base;
+  char *run_id;
+  int64_t closed_milliseconds;
+  ProtobufCBinaryData records;
+};
+#define RAFTORAL__ENGINE__EARLIER_IDS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__earlier_ids__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, {0,NULL} }
+
+
+/*
+ * As `RequestDigest` computes it.
+ */
+struct  Raftoral__Engine__StartDigest
+{
+  ProtobufCMessage base;
+  uint32_t name;
+  uint32_t input;
+  uint32_t notes;
+};
+#define RAFTORAL__ENGINE__START_DIGEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_digest__descriptor) \
+    , 0, 0, 0 }
 
 
 struct  Raftoral__Engine__UpdateExecution
@@ -3322,6 +3385,10 @@ struct  Raftoral__Engine__ExecutionState
    */
   protobuf_c_boolean is_taken_by_sdk;
   /*
+   * from protocol level 11 on
+   */
+  Raftoral__Engine__ChosenIDs *chosen_ids;
+  /*
    * the last completions from other groups that its chain has taken
    */
   size_t n_taken_deliveries;
@@ -3390,7 +3457,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0, 0, NULL, NULL, NULL, NULL, 0, 0, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0, 0, NULL, NULL, NULL, NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -5459,6 +5526,63 @@ Raftoral__Engine__EarlierUpdate *
 void   raftoral__engine__earlier_update__free_unpacked
                      (Raftoral__Engine__EarlierUpdate *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ChosenIDs methods */
+void   raftoral__engine__chosen_ids__init
+                     (Raftoral__Engine__ChosenIDs         *message);
+size_t raftoral__engine__chosen_ids__get_packed_size
+                     (const Raftoral__Engine__ChosenIDs   *message);
+size_t raftoral__engine__chosen_ids__pack
+                     (const Raftoral__Engine__ChosenIDs   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__chosen_ids__pack_to_buffer
+                     (const Raftoral__Engine__ChosenIDs   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ChosenIDs *
+       raftoral__engine__chosen_ids__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__chosen_ids__free_unpacked
+                     (Raftoral__Engine__ChosenIDs *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__EarlierIDs methods */
+void   raftoral__engine__earlier_ids__init
+                     (Raftoral__Engine__EarlierIDs         *message);
+size_t raftoral__engine__earlier_ids__get_packed_size
+                     (const Raftoral__Engine__EarlierIDs   *message);
+size_t raftoral__engine__earlier_ids__pack
+                     (const Raftoral__Engine__EarlierIDs   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__earlier_ids__pack_to_buffer
+                     (const Raftoral__Engine__EarlierIDs   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__EarlierIDs *
+       raftoral__engine__earlier_ids__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__earlier_ids__free_unpacked
+                     (Raftoral__Engine__EarlierIDs *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__StartDigest methods */
+void   raftoral__engine__start_digest__init
+                     (Raftoral__Engine__StartDigest         *message);
+size_t raftoral__engine__start_digest__get_packed_size
+                     (const Raftoral__Engine__StartDigest   *message);
+size_t raftoral__engine__start_digest__pack
+                     (const Raftoral__Engine__StartDigest   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__start_digest__pack_to_buffer
+                     (const Raftoral__Engine__StartDigest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__StartDigest *
+       raftoral__engine__start_digest__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__start_digest__free_unpacked
+                     (Raftoral__Engine__StartDigest *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__UpdateExecution methods */
 void   raftoral__engine__update_execution__init
                      (Raftoral__Engine__UpdateExecution         *message);
@@ -7142,6 +7266,15 @@ typedef void (*Raftoral__Engine__ForgetUpdate_Closure)
 typedef void (*Raftoral__Engine__EarlierUpdate_Closure)
                  (const Raftoral__Engine__EarlierUpdate *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__ChosenIDs_Closure)
+                 (const Raftoral__Engine__ChosenIDs *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__EarlierIDs_Closure)
+                 (const Raftoral__Engine__EarlierIDs *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__StartDigest_Closure)
+                 (const Raftoral__Engine__StartDigest *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__UpdateExecution_Closure)
                  (const Raftoral__Engine__UpdateExecution *message,
                   void *closure_data);
@@ -7459,6 +7592,9 @@ extern const ProtobufCMessageDescriptor raftoral__engine__report_trouble__descri
 extern const ProtobufCMessageDescriptor raftoral__engine__list_position__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__forget_update__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__earlier_update__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__chosen_ids__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__earlier_ids__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__start_digest__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__update_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__last_child_runs_entry__descriptor;

@@ -1493,10 +1493,14 @@ struct  Raftoral__NodeFacts
    */
   size_t n_unready_reasons;
   char **unready_reasons;
+  /*
+   * empty unless the cluster has stopped for its standby
+   */
+  char *stop_reason;
 };
 #define RAFTORAL__NODE_FACTS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__node_facts__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0,NULL, 0, 0,NULL }
+    , 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0,NULL, 0, 0,NULL, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__ClusterEvent
@@ -1576,13 +1580,17 @@ struct  Raftoral__RunWait
   size_t n_stuck_children;
   Raftoral__StuckChild **stuck_children;
   /*
+   * as that of a problem
+   */
+  char *cause;
+  /*
    * only if the run has children in other groups
    */
   char *run_uuid;
 };
 #define RAFTORAL__RUN_WAIT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_wait__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__StuckChild

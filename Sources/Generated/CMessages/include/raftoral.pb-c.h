@@ -957,6 +957,10 @@ struct  Raftoral__ForwardedAnswer
    */
   ProtobufCBinaryData details;
   /*
+   * likewise
+   */
+  ProtobufCBinaryData further_details;
+  /*
    * Only for calls with `routing`.
    */
   Raftoral__Detour detour;
@@ -987,7 +991,7 @@ struct  Raftoral__ForwardedAnswer
 };
 #define RAFTORAL__FORWARDED_ANSWER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__forwarded_answer__descriptor) \
-    , {0,NULL}, 0, (char *)protobuf_c_empty_string, {0,NULL}, RAFTORAL__DETOUR__NO_DETOUR, 0, 0, 0, 0, 0, 0 }
+    , {0,NULL}, 0, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, RAFTORAL__DETOUR__NO_DETOUR, 0, 0, 0, 0, 0, 0 }
 
 
 /*
@@ -2878,6 +2882,10 @@ struct  Raftoral__SignalWorkflowRequest
    */
   char *request_id;
   /*
+   * a durable function keeps `request_id` across continue-as-new, even if it is a UUID
+   */
+  protobuf_c_boolean has_chosen_id;
+  /*
    * empty: default
    */
   char *namespace_;
@@ -2888,7 +2896,7 @@ struct  Raftoral__SignalWorkflowRequest
 };
 #define RAFTORAL__SIGNAL_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__signal_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__SignalWorkflowResponse

@@ -257,10 +257,14 @@ struct  Raftoral__UnrecordedState
   protobuf_c_boolean is_cancelled_after_end;
   size_t n_activities;
   Raftoral__ActivityMarks **activities;
+  /*
+   * what a function knows of the requests to its earlier runs
+   */
+  ProtobufCBinaryData chosen_ids;
 };
 #define RAFTORAL__UNRECORDED_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__unrecorded_state__descriptor) \
-    , 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL }
+    , 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, {0,NULL} }
 
 
 /*

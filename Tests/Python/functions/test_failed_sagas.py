@@ -89,7 +89,9 @@ def test_a_refusal_says_how_a_stalled_compensation_can_end(site):
     new.end()
     site.open_gate("refund")
     site.worker()
-    site.command("workflow", "reset", run.id, "--to", "last-task", "--yes")
+    # The unfinished compensation may have acted, and its step pauses by default.
+    assert "--allow-repeats" in refusal(site, "workflow", "reset", run.id, "--to", "last-task", "--yes")
+    site.command("workflow", "reset", run.id, "--to", "last-task", "--allow-repeats", "--yes")
     site.await_effect("refund ends")
 
 

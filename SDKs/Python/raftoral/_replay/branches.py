@@ -22,8 +22,7 @@ def own_branches(run: RunState, saga: object) -> list[Task]:
             own.append(task)
         elif task.parent not in created:
             run.refuse(
-                f"a saga has failed while a task that its block has created still runs: {getattr(task.code, 'co_name', 'unnamed')}. "
-                "If it is a part of the saga, cancel it in a `finally` within the block, or use a TaskGroup there. "
-                "If it serves other code, create it before the saga"
+                f"a saga has failed while its task {getattr(task.code, 'co_name', 'without a name')} still runs: cancel that in a "
+                "`finally` within the block, or use a TaskGroup there. If it serves other code, create it before the saga"
             )
     return own

@@ -108,9 +108,9 @@ class Order:
             if event_id and _name(operation_id) in self.repeated:
                 raise Mismatch(
                     f"[TMPRL1100] Event {event_id} records {operation_id} with other arguments than the function gives it now. "
-                    "Its name repeats, so it could get the result of another item, as in a loop over a set. Sort the items, or "
-                    "restore the former code. If each call still means the same item, begin the function with ctx.allow_new_arguments(). "
-                    "Steps that are recorded with ids, as by ctx.options(id=item), are not compared"
+                    "If each call still means the same item, begin the function with ctx.allow_new_arguments(). But its name "
+                    "repeats, so it could get the result of another item, as in a loop over a set: then sort the items, or restore the "
+                    "former code. Steps that are recorded with ids, as by ctx.options(id=item), are not compared"
                 )
 
     def check(self, call: _Call, operation_id: str) -> None:

@@ -107,7 +107,7 @@ class Rules(Format):
             remedy = problem.remedy if isinstance(problem, TooDeep) else values.JSON_REMEDY
             raise Unstorable(f"{what} cannot be stored: {problem}. {remedy}") from None
         if stored.loss and self.refuses_losses:
-            raise Unstorable(f"{what} cannot be stored in a strict app: {stored.loss}. {stored.loss.remedy}")
+            raise Unstorable(f"{what} cannot be stored: {stored.loss}. {stored.loss.remedy}")
         values.put_json(stored.data, payload)
         if stored.notes:
             payload.metadata[NOTES_KEY] = stored.notes

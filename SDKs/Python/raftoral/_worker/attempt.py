@@ -34,9 +34,8 @@ class Attempt:
     def _key(self, step: Step) -> str:
         if (key := step.key) is None:
             self._lack_key(
-                f"{step.id} has no key, because only the first step of a name has one without an id",
-                f"Say what each such step acts on, as in ctx.options(id=item.id).step({step.name}, ...), "
-                "deploy that, and run 'raftoral step retry'",
+                f"{step.id} has no key: only the first step of a name has one without an id",
+                "Deploy ctx.options(id=item.id).step(...), and run 'raftoral step retry'",
             )
         return key
 

@@ -130,7 +130,9 @@ test("a run with a timeout begins no saga on a server that would skip its compen
   const [run, body] = [new OneRun([], "run", start), (ctx) => ctx.saga((ctx) => work(ctx, "a"))];
   match(await advance(run, body, lacking), /would skip the compensations/);
   equal(await advance(run, body), "a");
-  for (const passing of [run, new OneRun(), OneRun.stored([2], "run", start)]) equal(await advance(passing, body, lacking), "a");
+  const onTestServer = new OneRun([], "run", { workflowExecutionTimeout: { seconds: 315_360_000 } });
+  for (const passing of [run, new OneRun(), onTestServer, OneRun.stored([2], "run", start)])
+    equal(await advance(passing, body, lacking), "a");
 });
 
 test("a child has its delay in a header, and stalls where it would start early", async () => {

@@ -28,6 +28,12 @@ import { Updates } from "./updates";
 const STACK_QUERY = "__stack_trace";
 // The open operations that the answer to that query lists.
 const LISTED_COUNT_MAX = 100;
+// Test servers give each run this timeout of 10 years.
+const ENDLESS_MILLISECONDS = 315_360_000_000;
+
+function isTimeout(span: api.Duration): boolean {
+  return lengthOf(span) > 0 && lengthOf(span) < ENDLESS_MILLISECONDS;
+}
 
 function isInOpenBlock(scope: Branch | undefined): boolean {
   return scope !== undefined && (!scope.hasEnded || isInOpenBlock(scope.parent));
@@ -70,7 +76,7 @@ export class Run extends RunState {
     const isFresh = started.initiator <= api.ContinueAsNewInitiator.WORKFLOW;
     const isOwn = isFresh && (started.continuedExecutionRunId || started.parentInitiatedEventId);
     this.originalId = isOwn && keys ? String(take(keys)) : this.baseOf(started);
-    this.hasTimeout = lengthOf(started.workflowExecutionTimeout) + lengthOf(started.workflowRunTimeout) > 0;
+    this.hasTimeout = isTimeout(started.workflowExecutionTimeout) || isTimeout(started.workflowRunTimeout);
     this.firstRunId = started.originalExecutionRunId;
     if (started.parentWorkflowExecution.workflowId) this.parent = started.parentWorkflowExecution;
     this.name = started.workflowType.name;

@@ -2,7 +2,7 @@
 async function measureMap() {
   const { App } = require("raftoral");
   const [count, limit] = process.argv.slice(3).map(Number);
-  const app = new App("map", { lease: "60s", strict: true });
+  const app = new App("map", { lease: "60s" });
   const double = app.function("double", (/** @type {any} */ ctx, /** @type {number} */ number) => ctx.step("twice", () => 2 * number));
   const doubleAll = app.function("doubleAll", async (/** @type {any} */ ctx) => {
     /** @type {number[]} */

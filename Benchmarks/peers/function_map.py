@@ -6,7 +6,7 @@ import time
 
 import raftoral
 
-app = raftoral.App("map", lease=60, strict=True)
+app = raftoral.App("map", lease=60)
 
 
 async def twice(number: int) -> int:

@@ -7,7 +7,7 @@ const { App, Failed } = require("raftoral");
 const { decode, encode } = require("../../SDKs/TypeScript/dist/wire/protobuf");
 
 const OPTIONS = JSON.parse(process.argv[2]);
-const app = new App(OPTIONS.queue, { lease: 1000 * OPTIONS.lease || undefined, ...(OPTIONS.strict && { strict: true }) });
+const app = new App(OPTIONS.queue, { lease: 1000 * OPTIONS.lease || undefined });
 const write = (what) => appendFileSync("ledger", `${JSON.stringify({ what })}\n`);
 
 const SEALED = Buffer.from("binary/sealed");

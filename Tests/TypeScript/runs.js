@@ -5,7 +5,7 @@ const { createInterface } = require("node:readline");
 const { App, Failed } = require("raftoral");
 
 const given = JSON.parse(process.argv[2]);
-const app = new App(given.queue, { strict: given.strict, lease: "120s" });
+const app = new App(given.queue, { onMaxAttempts: given.portable ? "fail" : "pause", lease: "120s" });
 const camel = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
 
 // Like a cipher, it never gives the same bytes twice.
@@ -38,7 +38,7 @@ const pay = app.function("pay", async (ctx, attempts) => {
 });
 
 const functions = { obey, pay, foreign: app.remote("obey", { queue: `${given.queue}-other` }) };
-if (given.strict) {
+if (!given.portable) {
   functions.limited = app.function(`${given.queue}-limited`, async (ctx) => ctx.receive("go"), {
     key: (key) => key,
     limitPerKey: 1,

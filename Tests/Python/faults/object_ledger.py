@@ -20,7 +20,7 @@ LATE_TRANSFERS_PER_SECOND = 3
 class Ledger:
     def __init__(self, dice, caller_count):
         self.dice, self.caller_count = dice, caller_count
-        self.app = raftoral.App("callers", lease=LEASE_SECONDS, strict=True)
+        self.app = raftoral.App("callers", lease=LEASE_SECONDS)
         self.accounts = {queue: self.app.remote_object("Account", queue=queue) for queue in LANGUAGES}
         self.keys = [f"account-{number}" for number in range(caller_count)]
         self.lines = collections.defaultdict(list)

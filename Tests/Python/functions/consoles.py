@@ -15,9 +15,9 @@ class Refused(Exception):
 
 
 class Console(contextlib.AbstractContextManager):
-    def __init__(self, language, address, strict=True, salted=False, blocking=False):
+    def __init__(self, language, address, portable=False, salted=False, blocking=False):
         self.queue = f"runs-{uuid.uuid4().hex[:8]}"
-        given = json.dumps({"address": address, "queue": self.queue, "strict": strict, "salted": salted, "blocking": blocking})
+        given = json.dumps({"address": address, "queue": self.queue, "portable": portable, "salted": salted, "blocking": blocking})
         self.process = subprocess.Popen([*command_of(language, "runs"), given], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.obey, self.pay, self.limited, self.foreign = (Proxy(self, name, {}) for name in ("obey", "pay", "limited", "foreign"))
 

@@ -17,7 +17,7 @@ def drive(address, queue):
         def start(name, *arguments, **options):
             return client.start(app.remote(name, queue=queue).options(**options), *arguments)
 
-        assert [start("partner", order, id=queue).result() for order in (1, 2)] == [{"got": 1}] * 2
+        assert [start("partner", 1, id=queue).result() for _ in range(2)] == [{"got": 1}] * 2
         assert start("partner", "ü😀", id=queue, reuse=True, delay=0.01, priority=1, fairness_key="ada").result() == {"got": "ü😀"}
         with pytest.raises(raftoral.RunFailed) as raised:
             start("partner", "fail").result()

@@ -12,7 +12,7 @@ import raftoral
 from functions.sealing import Sealing
 
 OPTIONS = json.loads(sys.argv[1])
-app = raftoral.App(OPTIONS["queue"], **{name: OPTIONS[name] for name in ("lease", "strict") if OPTIONS.get(name)})
+app = raftoral.App(OPTIONS["queue"], **{"lease": OPTIONS["lease"]} if OPTIONS["lease"] else {})
 
 
 def write(what):

@@ -10,7 +10,7 @@ from datetime import timedelta
 import raftoral
 
 OPTIONS = json.loads(sys.argv[1])
-app = raftoral.App(OPTIONS["queue"], lease=OPTIONS["lease"], build=OPTIONS.get("build"), strict=OPTIONS.get("strict", True))
+app = raftoral.App(OPTIONS["queue"], lease=OPTIONS["lease"], build=OPTIONS.get("build"))
 app.step_queue("model", limit=3, limit_per_key=2)
 app.step_queue("mail", rate=OPTIONS.get("rate", 100.1), rate_per_key=0.0001)
 

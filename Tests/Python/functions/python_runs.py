@@ -12,7 +12,7 @@ import sys
 import raftoral
 
 given = json.loads(sys.argv[1])
-app = raftoral.App(given["queue"], strict=given["strict"], lease=120)
+app = raftoral.App(given["queue"], on_max_attempts="fail" if given["portable"] else "pause", lease=120)
 
 
 @dataclasses.dataclass
@@ -61,7 +61,7 @@ async def pay(ctx, attempts: int) -> int:
 
 
 functions = {"obey": obey, "pay": pay, "foreign": app.remote("obey", queue=f"{app.queue}-other")}
-if given["strict"]:
+if not given["portable"]:
 
     @app.function(name=f"{app.queue}-limited", key=lambda key: key, limit_per_key=1)
     async def limited(ctx, key):

@@ -51,7 +51,7 @@ def await_log(worker, text):
 @needs_raftoral
 @pytest.mark.parametrize(("sealed", "cache", "size"), [(False, 1000, 2_200_000), (True, 0, 300_000)])
 def test_every_kind_of_value_passes_the_store_and_replays(site, store, sealed, cache, size):
-    site.configure({"store": store}, sealed=sealed, cache=cache, strict=sealed)
+    site.configure({"store": store}, sealed=sealed, cache=cache)
     site.worker()
     run = site.start("tour", text := "secret" * (size // 6))
     assert [one.removeprefix(text) for one in (run.update("poke", text), run.query("peek", text))] == ["u", "q"]
@@ -115,7 +115,7 @@ def test_a_client_names_the_object_that_it_cannot_read(site, store):
         result(run)
     site.configure()
     with pytest.raises(raftoral.UsageError, match=f"{name}, but this process has no store"):
-        result(site.start("echo", id=run.id))
+        result(site.client.handle(site.app.remote("echo", queue=site.queue), run.id))
 
 
 def test_an_update_from_another_store_is_rejected_and_the_run_continues(site):

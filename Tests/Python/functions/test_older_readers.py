@@ -1,14 +1,16 @@
-"""A run that began without history format 2 gets no references. A worker of 0.5.0, which cannot read them, stands for other SDKs."""
+"""A run of another SDK gets no references. A worker of 0.5.0, which cannot read them, plays that SDK under another name."""
 
 import pytest
 import raftoral
 
+from compatibility.unfinished_runs import unpack_sdk
 from functions.sites import Site, failure, needs_raftoral, result
+from support.grpc_proxy import Proxy
 
 pytestmark = needs_raftoral
 # Both would go to the store, and the cluster takes only the first.
 FITTING, EXCESSIVE = 200_000, 2_200_000
-REFUSAL = "began with release 0.5"
+REFUSAL = "began with another SDK"
 
 
 @pytest.fixture
@@ -28,10 +30,14 @@ def old(processes, address, language, tmp_path):
 
 
 @pytest.mark.parametrize("packages", ["daaa9716"], indirect=True)
-def test_values_for_an_older_run_stay_in_its_history_or_are_refused(old, new, packages):
+def test_values_for_a_run_of_another_sdk_stay_in_its_history_or_are_refused(old, new, packages):
+    def rename(call):
+        if call.method == "RespondWorkflowTaskCompleted":
+            call.request.sdk_metadata.sdk_name = "another"
+
     early = old.start("listens", signal=("text", "x" * FITTING))
     early.signal("text", "x" * FITTING)
-    old.worker(packages=packages)
+    old.worker(packages=packages, address=old.enter_context(Proxy(old.address, rename)).address)
     assert result(early) == [FITTING, FITTING]
 
     run = old.start("listens")
@@ -48,6 +54,19 @@ def test_values_for_an_older_run_stay_in_its_history_or_are_refused(old, new, pa
     assert [old.result("asks", new.queue, FITTING, fails) for fails in (False, True)] == [FITTING, [FITTING]]
     [started] = old.await_events(old.start("asks", new.queue, EXCESSIVE, False), "child_workflow_execution_started")
     assert REFUSAL in new.stall(new.start("gives", id=started.workflow_execution.workflow_id)).message
+
+
+@pytest.mark.parametrize("packages", ["daaa9716"], indirect=True)
+@pytest.mark.parametrize("release", [None, "c115e7a5"], ids=["today", "0.6"])
+def test_a_stored_run_of_0_5_0_gets_references_from_a_client(old, language, packages, release, tmp_path):
+    old.configure({"store": tmp_path}, lease=2)
+    released, run = old.worker(packages=packages), old.start("listens")
+    old.await_events(run, "workflow_task_completed")
+    released.end()
+    old.worker(packages=release and unpack_sdk(release, language, old.folder / release), store=tmp_path)
+    for _ in range(2):
+        run.signal("text", "x" * EXCESSIVE)
+    assert result(run) == [EXCESSIVE, EXCESSIVE]
 
 
 def test_newer_runs_get_references_and_are_kept_from_older_workers(new):

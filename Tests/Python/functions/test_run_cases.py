@@ -240,7 +240,7 @@ def test_a_schedule_has_arguments_and_keeps_its_pause(connect, server):
 
 
 def test_an_app_reads_steps_and_schedules_on_any_server(connect):
-    app = connect(strict=False)
+    app = connect(portable=True)
     app.ask("serve")
     run = app.pay.start(2)
     with refused("RunFailed"):

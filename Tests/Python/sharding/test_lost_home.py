@@ -23,8 +23,8 @@ def groups(processes):
     return made
 
 
-def test_a_strict_app_starts_and_serves_a_healthy_shard(groups):
-    app = raftoral.App("payments", strict=True, lease=PATIENCE)
+def test_an_app_starts_and_serves_a_healthy_shard(groups):
+    app = raftoral.App("payments", lease=PATIENCE)
 
     async def pay() -> str:
         return "paid"

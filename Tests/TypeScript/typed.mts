@@ -36,6 +36,10 @@ const buy = app.function("buy", async (ctx, order: { cents: number }) => {
 await (await serve(app)).skip("1d");
 const run = await buy.options({ id: "a", signal: [approval, true] }).start({ cents: 1 });
 await run.signal(stop);
+await run.signal(stop, undefined, { id: "stop" });
+await run.signal(approval, true, { id: "approval" });
+// @ts-expect-error
+await run.signal(approval, undefined, { id: "approval" });
 (await run.result()).toUpperCase();
 // @ts-expect-error
 await buy.start({ cents: "1" });

@@ -62,7 +62,7 @@ def test_a_cancelled_caller_learns_the_outcome(bank, waits_again):
 
 def test_a_cancelled_joiner_waits_for_the_outcome(bank):
     holder = bank.hold("joined", add(1), id="a")
-    bank.await_events(joiner := bank.start("script", [call("joined", id="a")]), "child_workflow_execution_started")
+    bank.await_events(joiner := bank.start("script", [call("joined", add(1), RECEIVE, id="a")]), "child_workflow_execution_started")
     joiner.cancel()
     bank.await_events(joiner, "request_cancel_external_workflow_execution_failed")
     holder.signal("go")

@@ -28,12 +28,16 @@ def test_calls_wait_in_order_and_reads_do_not(bank):
 
 
 def test_an_id_acts_once_from_clients_and_functions(bank):
-    assert bank.do("once", add(1), id="a") == bank.outside("call", "once", add(50), id="a") == [1]
-    assert bank.script(call("once", add(50), id="a"), *[call("once", add(2), id="b")] * 2) == [[1], [3], [3]]
-    assert bank.do("once", add(50), id="b") == [3]
+    assert bank.do("once", add(1), id="a") == bank.outside("call", "once", add(1), id="a") == [1]
+    assert bank.script(call("once", add(1), id="a"), *[call("once", add(2), id="b")] * 2) == [[1], [3], [3]]
+    assert bank.do("once", add(2), id="b") == [3]
+    with pytest.raises(raftoral.IdInUse):
+        bank.do("once", add(50), id="b")
+    assert "another input" in bank.outside("call", "once", add(50), id="a")
+    assert bank.script(["try", call("once", add(50), id="a")]) == ["NotStarted"]
     holder = bank.hold("once", add(4), id="c")
-    bank.await_events(joiner := bank.start("script", [call("once", add(50), id="c")]), "child_workflow_execution_started")
-    repeated = bank.begin("once", add(50), id=holder.id)
+    bank.await_events(joiner := bank.start("script", [call("once", add(4), RECEIVE, id="c")]), "child_workflow_execution_started")
+    repeated = bank.begin("once", add(4), RECEIVE, id=holder.id)
     holder.signal("go")
     assert result(holder) == result(repeated) == result(joiner)[0] == [7, None]
     assert bank.do("twice", add(9), id="a") == [9]

@@ -53,7 +53,7 @@ def test_values_for_a_run_of_another_sdk_stay_in_its_history_or_are_refused(old,
 
     assert [old.result("asks", new.queue, FITTING, fails) for fails in (False, True)] == [FITTING, [FITTING]]
     [started] = old.await_events(old.start("asks", new.queue, EXCESSIVE, False), "child_workflow_execution_started")
-    assert REFUSAL in new.stall(new.start("gives", id=started.workflow_execution.workflow_id)).message
+    assert REFUSAL in new.stall(new.start("gives", EXCESSIVE, False, id=started.workflow_execution.workflow_id)).message
 
 
 @pytest.mark.parametrize("packages", ["daaa9716"], indirect=True)

@@ -197,7 +197,7 @@ class Handle(Generic[R_co]):
         client, execution, what = self._client, pb.WorkflowExecution(workflow_id=self.id), f"the update {name}"
         policy = pb.WaitPolicy(lifecycle_stage=pb.UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_COMPLETED)
         update = pb.Request(meta={"identity": client.identity}, input={"name": name, "args": self._rules.pack_all(args, what)})
-        id = update.meta.update_id = chosen_id(id, update.input.header, what) if id else random_uuid()
+        id = update.meta.update_id = random_uuid() if id is None else chosen_id(id, update.input.header, what)
         request = await client.encoded(pb.UpdateWorkflowExecutionRequest(workflow_execution=execution, request=update, wait_policy=policy))
         accepted = pb.UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_ACCEPTED
         answer: pb.UpdateWorkflowExecutionResponse | pb.PollWorkflowExecutionUpdateResponse = pb.UpdateWorkflowExecutionResponse()

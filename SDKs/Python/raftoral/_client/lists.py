@@ -10,7 +10,7 @@ from typing import Any, Literal, TypeAlias
 from .._errors import CallError, UsageError
 from .._wire import schema as pb
 from .._wire.attributes import Attributes, conditions, unpack_attributes
-from .._wire.names import PROGRESS_MEMO
+from .._wire.names import HAS_SUCCESSOR_ATTRIBUTE, PROGRESS_MEMO
 from .._wire.pool import Method, Request, Response
 from .._wire.rules import LENIENT
 from .client import Client
@@ -96,7 +96,7 @@ class Selection:
 
         With a `moment`, each id is represented by the run that it had then.
         """
-        newest = "RaftoralHasSuccessor = false" + (f" AND ExecutionStatus = '{self.status.replace(' ', '')}'" if self.status else "")
+        newest = f"{HAS_SUCCESSOR_ATTRIBUTE} = false" + (f" AND ExecutionStatus = '{self.status.replace(' ', '')}'" if self.status else "")
         if not moment:
             return f"{self.common} AND {newest}"
         continued = f"CloseTime > {moment}000000 AND ExecutionStatus = 'ContinuedAsNew'"

@@ -45,8 +45,8 @@ def _arguments(function: Target, packed: pb.Payloads) -> dict[str, Any]:
 
 def _is_same_input(function: Target, first: pb.Payloads, given: pb.Payloads) -> bool:
     if first != given and not function._is_remote:
-        # Only the worker must be able to evaluate the hints.
-        with contextlib.suppress(UsageError, TypeError):
+        # Only the worker must be able to evaluate the hints, and the first input need not fit them.
+        with contextlib.suppress(UsageError, TypeError, ValueError):
             return _arguments(function, first) == _arguments(function, given)
     return _are_equal_lists(function, first, given)
 

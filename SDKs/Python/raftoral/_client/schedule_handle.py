@@ -37,7 +37,7 @@ async def _describe(client: Client, function: Target, id: str) -> pb.DescribeSch
 
 
 def _check(function: Target, id: str, when: str | timedelta) -> None:
-    if unfit := function._options.keys() & {"id", "reuse", "delay", "signal", "signal_id"}:
+    if unfit := function._options.keys() & {"id", "reuse", "delay", "signal"}:
         raise UsageError(f"the schedule {id!r} cannot have the option {min(unfit)}, which is for a single start: leave it out")
     if id == f"{function._queue}/{function.name}":
         raise UsageError(f"the id {id!r} is reserved for the schedule that the function declares: choose another one")

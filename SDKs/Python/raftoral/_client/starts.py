@@ -12,6 +12,7 @@ from .._wire.codec import TRACE_HEADER
 from .._wire.formats import FORMAT_HEADER
 from .._wire.messages import duration, random_uuid
 from .._wire.names import ID_IN_USE_REASON, METHOD_HEADER, SEED_HEADER
+from .._wire.object_ids import ID_BYTE_COUNT_MAX, check_text
 from .client import Client
 from .functions import Target, check_owner, is_own, rules_of
 from .handle import Handle, chosen_id
@@ -28,6 +29,11 @@ class Input(NamedTuple):
 
 
 def pack_input(function: Target, args: Sequence[object], kwargs: dict[str, Any]) -> Input:
+    """Raises what it can without a connection, so Django's helper does that before the commit."""
+    if "signal_id" in (options := function._options):
+        if "signal" not in options or "id" not in options:
+            raise UsageError(f"the option signal_id of {function.name} names one signal to one run: also give the options signal and id")
+        check_text(options["signal_id"], "the option signal_id", ID_BYTE_COUNT_MAX)
     arguments = rules_of(function).sorting.pack_arguments(function._parameters, args, kwargs, f"the input of {function.name}")
     return Input(function._callee.input(arguments) if function._callee else arguments, function._key_of(args, kwargs))
 
@@ -61,8 +67,6 @@ def _constant_fields(kind: Callable[..., _Request], namespace: str, identity: st
 
 def _request(client: Client, function: Target, packed: Input) -> _Request:
     options = function._options
-    if "signal_id" in options and not ("signal" in options and "id" in options):
-        raise UsageError(f"the option signal_id of {function.name} names one signal to one run: also give the options signal and id")
     kind = pb.SignalWithStartWorkflowExecutionRequest if "signal" in options else pb.StartWorkflowExecutionRequest
     fields = function._optional_fields(packed.key)
     if "delay" in options:
@@ -127,7 +131,7 @@ async def _start_with_signal(client: Client, function: Target, request: pb.Signa
     known = await find_run(client, id) if "id" in options else None
     if known and not (options.get("reuse") and known.HasField("close_time")):
         await check_owner(client, function, known, ID_REMEDY, is_start=True)
-    with Write("the start with a signal of", id, REPEAT if "signal_id" in options else CHECK_FIRST) as write:
+    with Write("the start with a signal of", id, REPEAT if "signal_id" in options and not options.get("reuse") else CHECK_FIRST) as write:
         try:
             answer = await client.call(pb.SignalWithStartWorkflowExecution, request)
         except CallError as error:

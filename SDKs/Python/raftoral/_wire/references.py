@@ -8,9 +8,10 @@ import time
 from typing import NamedTuple
 
 from .._errors import CallError
+from . import names
 from . import schema as pb
 
-REFERENCE_ENCODING = b"raftoral/reference"
+REFERENCE_ENCODING = names.REFERENCE_ENCODING.encode()
 # A larger value goes to the store.
 INLINE_BYTE_COUNT_MAX = 128 << 10
 # One value, before and after the codec.

@@ -39,6 +39,7 @@ def start_on_commit(function: Function[P, Any], /, *args: P.args, **kwargs: P.kw
 
     A rollback starts nothing. The arguments and options are read at once, so one that cannot be stored raises before the commit.
     A failed start raises `CallError` after the commit. That, or a crash in between, leaves the committed rows without a run.
+    `IdInUse` comes after the commit, too, so derive a chosen id from the rows that make the input.
     """
     run_id = function._options.get("id", f"{function.name}-{uuid.uuid4()}")
     shared, packed = client(function._app), pack_input(function, args, kwargs)

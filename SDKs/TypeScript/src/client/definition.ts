@@ -158,7 +158,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     // The server gives the signal to whichever run has the id, so the check comes first.
     const known = this.chosen.id ? await findRun(client, id) : undefined;
     if (known && !(reuse && has(known, "closeTime"))) await checkOwner(client, this, known, ID_REMEDY, true);
-    const write = new Write("the start with a signal of", id, signalId ? REPEAT : CHECK_FIRST);
+    const write = new Write("the start with a signal of", id, signalId && !reuse ? REPEAT : CHECK_FIRST);
     const { runId, started } = await client
       .ask("SignalWithStartWorkflowExecution", { ...request, signalName: name, signalInput: input })
       .catch(async (error) => ({

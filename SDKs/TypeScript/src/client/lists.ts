@@ -4,6 +4,7 @@ import { UsageError } from "../errors";
 import type { RunFilter, RunInfo, RunPage, Status } from "../runs";
 import { conditions, unpackAttributes } from "../wire/attributes";
 import { lengthOf } from "../wire/durations";
+import { HAS_SUCCESSOR_ATTRIBUTE, PROGRESS_MEMO } from "../wire/names";
 import { has } from "../wire/protobuf";
 import { LENIENT } from "../wire/rules";
 import type * as api from "../wire/schema";
@@ -29,7 +30,7 @@ export function statusOf(run: api.WorkflowExecutionInfo): Status {
 }
 
 export function infoOf(run: api.WorkflowExecutionInfo): RunInfo {
-  const [status, progress] = [statusOf(run), run.memo.fields.RaftoralProgress];
+  const [status, progress] = [statusOf(run), run.memo.fields[PROGRESS_MEMO]];
   return {
     id: run.execution.workflowId,
     status,
@@ -102,7 +103,7 @@ export class Selection {
    * With a `moment`, each id is represented by the run that it had then.
    */
   private query(moment: number): string {
-    const newest = `RaftoralHasSuccessor = false${this.status ? ` AND ExecutionStatus = '${this.status.replace(" ", "")}'` : ""}`;
+    const newest = `${HAS_SUCCESSOR_ATTRIBUTE} = false${this.status ? ` AND ExecutionStatus = '${this.status.replace(" ", "")}'` : ""}`;
     if (!moment) return `${this.common} AND ${newest}`;
     const continued = `CloseTime > ${moment}000000 AND ExecutionStatus = 'ContinuedAsNew'`;
     return `${this.common} AND StartTime <= ${moment}000000 AND (${newest} OR ${continued})`;

@@ -5,6 +5,7 @@ import random
 import struct
 
 import pytest
+from raftoral._wire import schema as pb
 
 from functions.callers import caller, callers  # noqa: F401
 from functions.peer_certificates import certificate, serving  # noqa: F401
@@ -140,13 +141,12 @@ def test_a_passing_404_does_not_slow_the_pings_for_good(caller):
 
     def answer(request):
         if "GetWorkerLimits" in request.fields[":path"]:
-            # The field `pauses_steps`, for which the app asks until it gets an answer.
-            return limits.pop()(request) if limits else success(request, b"\x28\x01")
+            # The field `has_objects`, for which an app with a class asks until it gets an answer.
+            return limits.pop()(request) if limits else success(request, pb.GetWorkerLimitsResponse(has_objects=True).SerializeToString())
         return b"" if "Poll" in request.fields[":path"] else success(request)
 
     with Peer(answer) as peer:
-        choice = {"on_max_attempts" if caller.language == "python" else "onMaxAttempts": "pause"}
-        assert caller(peer.address, "serve", app=choice) is None
+        assert caller(peer.address, "serve", method="hold") is None
         assert peer.frames[h2.PING]
 
 

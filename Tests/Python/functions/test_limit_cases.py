@@ -81,7 +81,9 @@ def test_21_a_stream_wakes_no_worker_and_never_ends_its_run(site):
 def test_an_id_has_one_run_unless_it_is_reused(site):
     site.worker()
     name = f"order of {site.queue}"
-    assert [result(site.start("partner", order, id=name)) for order in (1, 2)] == [{"got": 1}] * 2
+    assert [result(site.start("partner", 1, id=name)) for _ in range(2)] == [{"got": 1}] * 2
+    with pytest.raises(raftoral.IdInUse):
+        site.start("partner", 2, id=name)
     with pytest.raises(raftoral.CallError, match="ALREADY_EXISTS"):
         site.start("partner", 3, id=name, signal=("word", None))
     assert result(site.start("partner", 4, id=name, reuse=True, delay=0.1, priority=1, fairness_key="ada")) == {"got": 4}

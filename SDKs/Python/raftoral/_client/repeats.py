@@ -84,7 +84,7 @@ async def join(client: Client, function: Target, workflow_id: str, run_id: str, 
         raise IdInUse(
             f"the id {workflow_id!r} belongs to a {'call' if function._callee else 'run'} that began with {difference}: choose another "
             f"id, or get that one with handle(id). 'raftoral workflow show {workflow_id}' shows it", workflow_id,
-        )  # fmt: skip
+        ) from None  # fmt: skip
     return run.execution.run_id if run else run_id
 
 

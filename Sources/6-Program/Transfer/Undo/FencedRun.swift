@@ -202,6 +202,8 @@ struct FencedRun {
             requestID: execution.runID, retryPolicy: start.retryPolicy, cronSchedule: start.cronSchedule,
             memo: try .init(decoding: start.memo), header: start.header, userMetadata: events[0].userMetadata,
             priority: start.priority, versioningOverride: start.versioningOverride)
+        // Otherwise the terminated run of a durable function would count as this start.
+        request.workflowIDReusePolicy = .allowDuplicate
         request.searchAttributes = try Temporal.SearchAttributes(decoding: start.searchAttributes).settable
         if let end = start.workflowExecutionExpirationTime, end.seconds > 0 {
             request.workflowExecutionTimeout = .init(seconds: max(1, end.seconds - now))

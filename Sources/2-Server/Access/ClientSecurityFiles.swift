@@ -36,7 +36,7 @@ public struct ClientSecurityFiles: Sendable, Equatable {
                 network.serverName = serverName
                 environment.network = network
             } catch {
-                throw SecurityFailure(description: "TLS: \(error)")
+                throw SecurityFailure(error)
             }
         }
         if let token, contents[token] == nil {

@@ -35,7 +35,29 @@ public struct SecurityFailure: Error, Equatable, Sendable, CustomStringConvertib
     /// Replaces a description that quotes the file, for callers who may not read it. A token may have been pasted there.
     package var summary: String?
 
+    private var isAboutTLS = false
+
     package init(description: String) { self.description = description }
+
+    package init(_ failure: TLSFailure) {
+        description = "TLS: \(failure)"
+        isAboutTLS = true
+    }
+
+    /// The description with hints, for the operator of a node that cannot start.
+    package var explanation: String {
+        guard isAboutTLS else {
+            return """
+                \(description).
+                  • docs/operating/security.md describes the files. 'raftoral token create' prints a line for the access file.
+                """
+        }
+        return """
+            \(description).
+              • 'openssl x509 -in FILE -noout -text' shows what a certificate says, until when it holds and for whom.
+              • docs/operating/deploying.md has the commands that make a CA and certificates.
+            """
+    }
 }
 
 /// What the files hold.

@@ -82,13 +82,7 @@ extension NodeError: CustomStringConvertible {
             Cannot serve operators: \(error)
               • Choose another --admin-address, or leave it out.
             """
-        case .cannotSecure(let reason):
-            """
-            Cannot use the files of TLS or access: \(reason).
-              • docs/operating/security.md describes the files. 'raftoral token create' prints a line for the access file.
-              • 'openssl x509 -in FILE -noout -text' shows what a certificate says, until when it holds and for whom.
-              • docs/operating/deploying.md has the commands that make a CA and certificates.
-            """
+        case .cannotSecure(let reason): "Cannot use the files of TLS or access: \(reason)"
         case .nothingToDo:
             """
             Nothing to start from: no --bootstrap, no --peers, and the data directory holds no node.

@@ -139,7 +139,7 @@ public final class RunningNode: WorkflowClient {
                 try security.supplyKeys(
                     on: loop, directory: configuration.dataDirectory, metrics: configuration.metrics)
             } catch {
-                return .failure(.cannotSecure(error.description))
+                return .failure(.cannotSecure(error.explanation))
             }
             if !files.isEmpty { configuration.access = security.access }
             let admin: AdminServer?

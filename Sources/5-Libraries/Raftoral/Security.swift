@@ -50,7 +50,7 @@ package final class Security {
                 environment.network = network
                 tls = network
             } catch {
-                throw SecurityFailure(description: "TLS: \(error)")
+                throw SecurityFailure(error)
             }
         } else {
             tls = nil

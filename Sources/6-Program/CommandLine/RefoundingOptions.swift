@@ -34,7 +34,7 @@ struct RefoundingOptions: ArgumentGroup {
                 security.files, environment: plain, files: plain.disk, limits: Limits(), metrics: MetricsRegistry(),
                 log: .standardError())
         } catch {
-            throw .cannotSecure("\(error)")
+            throw .cannotSecure(error.explanation)
         }
         secured.close()
         let refounding = Refounding(peers: join.addresses, environment: secured.environment)

@@ -5,9 +5,11 @@ import pathlib
 import re
 import signal
 import socket
+import types
 
 import pytest
 
+from support import http_client
 from support.nodes import free_port, wait_for
 
 
@@ -71,3 +73,17 @@ def test_a_node_that_cannot_start_says_why(processes):
 def test_wrong_flags(processes, flags):
     code, _, err = processes.run("dev", "--nodes", *flags.split())
     assert code == 64 and "--nodes" in err.splitlines()[0]
+
+
+def test_only_nodes_for_development_ask_workers_to_find_mistakes(processes):
+    def finds_mistakes(port):
+        node = types.SimpleNamespace(address=f"127.0.0.1:{port}")
+        wait_for("it serves", lambda: processes.run("workflow", "list", "--address", node.address)[0] == 0)
+        return http_client.call(node, "POST", "/api/rpc/raftoral.WorkflowService/GetWorkerLimits").get("findsMistakes", False)
+
+    first, single, test_server = free_port(count=3), free_port(), free_port()
+    start(processes, first)
+    processes.launch("dev", "--port", single)
+    processes.launch("test-server", test_server)
+    assert all(finds_mistakes(port) for port in (first, first + 1, first + 2, single, test_server))
+    assert not finds_mistakes(processes.node("--bootstrap").port)

@@ -5,6 +5,7 @@ The tests play the function's worker by hand. Followers take the requests, so th
 
 import json
 import uuid
+from urllib.parse import quote
 
 import pytest
 from temporalio.api.update.v1 import Acceptance, Response
@@ -162,6 +163,33 @@ def test_a_seed_survives_a_restore_and_differs_between_clusters(processes, funct
     succeed(processes, "restore", "--from", "backup", "--data-dir", "new", "--address", old.address)
     assert seed_at(processes.node("--data-dir", "new", port=old.port).wait_until_running()) == lost
     assert seed_at(function.node) not in (lost, b"")
+
+
+def reasons(answer):
+    return [detail["reason"] for detail in answer.json["details"] if detail["@type"] == ERROR_INFO]
+
+
+def test_a_page_from_before_a_restore_is_refused_with_its_reason(processes):
+    old = processes.node("--bootstrap", "--data-dir", "old").wait_until_running()
+    function = Function(processes, old, "order")
+    function.start()
+    succeed(processes, "backup", "--out", "backup", "--address", old.address)
+    function.signal()
+    token = http_client.call(old, "GET", f"{API}/order/history?waitNewEvent=true")["nextPageToken"]
+    old.end()
+    succeed(processes, "restore", "--from", "backup", "--data-dir", "new", "--address", old.address)
+    new = processes.node("--data-dir", "new", port=old.port).wait_until_running()
+    assert reasons(http_client.send(new, "GET", f"{API}/order/history?nextPageToken={quote(token, safe='')}")) == ["HISTORY_REWOUND"]
+
+
+def test_a_full_backlog_and_an_unknown_swift_type_have_their_reasons(processes, function):
+    succeed(processes, *function.flags("namespace", "create", "narrow", "--max-key-backlog", "1"))
+    path, call = "/api/v1/namespaces/narrow/workflows/raftoral%2Fobject%2FAccount%2Fada%2F", {"taskQueue": function.queue}
+    answers = [http_client.send(function.node, "POST", path + name, call | {"workflowType": {"name": "Account"}}) for name in "abc"]
+    assert [answer.status for answer in answers] == [200, 200, 429] and reasons(answers[2]) == ["BACKLOG_FULL"]
+    assert reasons(function.post(workflowType={"name": "pay"}, taskQueue={"name": "raftoral/functions"})) == ["UNKNOWN_WORKFLOW_TYPE"]
+    for options in (), ("--delay", "1s"):
+        assert "give the --task-queue" in refusal(processes, *function.flags("workflow", "start", "--type", "pay", *options))
 
 
 @pytest.mark.parametrize(

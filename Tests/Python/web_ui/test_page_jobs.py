@@ -122,7 +122,35 @@ def test_start_again_starts_the_same_thing(tab, player, by):
     tab.shows("--ui-codec-endpoint")
     act(tab, "Start again…", by)
     assert player.describe().workflow_execution_info.execution.run_id != first.run_id
-    assert started(player) == before
+    # A start over HTTP asks for a seed, and a copy gets none.
+    after = started(player)
+    assert not after["header"].fields["raftoral-seed"].data
+    del after["header"].fields["raftoral-seed"]
+    assert after == before
+
+
+def test_a_function_runs_again_only_as_a_copy(tab, player):
+    first = player.start(input=payloads(900))
+    player.complete(player.task(), command("complete_workflow_execution"), sdk_metadata={"sdk_name": "raftoral-", "lang_used_flags": [3]})
+    tab.open("workflows")
+    tab.begin("Start a workflow")
+    fill(tab, type="Order", queue=player.name, id=player.name, input="500")
+    tab.confirm()
+    tab.shows(f"another type, queue or input already has this id: run {first.run_id}", within=tab.dialog)
+    fill(tab, input="900")
+    tab.confirm()
+    tab.shows("This workflow has already run.")
+    act(tab, "Start again…", "button")
+    assert player.describe().workflow_execution_info.execution.run_id != first.run_id
+
+
+def test_an_ambiguous_cron_expression_is_refused(tab, player):
+    tab.open("schedules")
+    tab.begin("Create a schedule")
+    for times, remedy in ("0 0 9 * * *", "0 0 9 * * * *"), ("0 9 1 * MON", "0 0 9 1 * MON *"):
+        fill(tab, id=player.name, type="Report", queue="q", times=times)
+        tab.confirm()
+        tab.shows(f'Write "{remedy}"', within=tab.dialog)
 
 
 def test_letters_are_readable_and_a_mistake_is_named_once(tab, player):

@@ -136,7 +136,8 @@ export async function post(method, request, { signal, seconds = 30, bearer } = {
     if (response.headers.has("Server")) node.isProxied = true;
     if (response.ok) return await response.json();
     const status = await response.json().catch(() => ({}));
-    throw new CallError(status.code ?? Code.unavailable, status.message ?? `${location.host} answers HTTP ${response.status}.`, status.details);
+    const message = status.message ?? `${location.host} answers HTTP ${response.status}.`;
+    throw new CallError(status.code ?? Code.unavailable, message, status.details);
   } catch (error) {
     if (error instanceof CallError) throw error;
     if (controller.signal.aborted) throw new CallError(Code.deadline, `${location.host} has not answered in ${seconds} s.`);

@@ -44,9 +44,10 @@ function startForm(original) {
 
 /** @param {unknown} error @returns {never} */
 function explainTakenId(error) {
-  const { code, details: [{ runId } = {}, { reason } = {}] } = asCallError(error);
+  const { code, details } = asCallError(error);
   if (code !== ALREADY_EXISTS) throw error;
-  throw new Error(`A workflow ${reason === "ID_IN_USE" ? "with another type, queue or input " : ""}already has this id: run ${runId}. `
+  const difference = details.some(({ reason }) => reason === "ID_IN_USE") ? "with another type, queue or input " : "";
+  throw new Error(`A workflow ${difference}already has this id: run ${details[0]?.runId}. `
     + 'Enter another id, or choose what should happen under "If the id is taken".');
 }
 

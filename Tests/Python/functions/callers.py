@@ -14,8 +14,8 @@ from support.temporal_player import Player
 
 
 class Caller:
-    def __init__(self, language):
-        self.language, self.process = language, None
+    def __init__(self, language, packages=None):
+        self.language, self.packages, self.process = language, packages, None
 
     def __call__(self, address, action, id="order", **fields):
         """Returns the result of the action, or the text of its error.
@@ -25,7 +25,8 @@ class Caller:
         of the wallet with the key `id`. `app`, `connection` and `options` have options. `sealed` and `store` change `arguments`.
         """
         if not self.process:
-            self.process = subprocess.Popen(command_of(self.language, "caller"), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+            command = command_of(self.language, "caller", self.packages)
+            self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         order = {"address": address, "action": action, "id": id, "queue": id, "name": "Order", **fields}
         print(json.dumps(order, default=str), file=self.process.stdin, flush=True)
         (limit := threading.Timer(2 * PATIENCE, self.process.kill)).start()

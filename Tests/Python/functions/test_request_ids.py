@@ -1,5 +1,6 @@
 """Conformance cases: an id stands for one request. A repetition gets the first outcome, and another request is refused."""
 
+import contextlib
 import dataclasses
 import json
 import os
@@ -14,10 +15,11 @@ import pydantic
 import pytest
 import raftoral
 
-from functions.callers import caller, callers, player  # noqa: F401
-from functions.sites import PYTHON, command_of, needs_raftoral
+from functions.callers import Caller, caller, callers, player  # noqa: F401
+from functions.sealing import Sealing
+from functions.sites import PYTHON, command_of, interpreter, needs_raftoral
 from support.grpc_proxy import Proxy
-from support.nodes import Program
+from support.nodes import PATIENCE, Program
 from support.temporal_player import command
 
 # ruff: noqa: F811
@@ -60,6 +62,14 @@ def test_a_start_is_compared_with_the_first_whichever_sdk_has_sent_that(callers,
             assert start(caller, OTHER, signal=["go", 1]) == player.name
             assert caller(address, "terminate", player.name) is None
     assert start(caller, OTHER, reuse=True) == player.name
+
+
+@pytest.mark.parametrize("packages", ["c115e7a5"], indirect=True)
+def test_a_start_is_compared_with_that_of_release_0_6(caller, address, player, language, packages):
+    with contextlib.closing(Caller(language, packages)) as released:
+        assert released(address, "start", player.name, arguments=[FIRST], **SEALED) == player.name
+    assert caller(address, "start", player.name, arguments=[EQUAL], **SEALED) == player.name
+    assert caller(address, "start", player.name, arguments=[OTHER], **SEALED).startswith(REFUSED)
 
 
 def test_the_first_run_of_a_chain_counts_as_long_as_it_is_readable(caller, address, player):
@@ -181,6 +191,45 @@ def test_each_try_of_an_update_has_the_same_bytes(caller, address, player):
 def test_a_refusal_stands_if_the_first_signal_is_gone(caller, address):
     with Proxy(address, lambda call: call.fail(grpc.StatusCode.ALREADY_EXISTS, reason="ID_IN_USE") if "Signal" in call.method else None) as proxy:
         assert "no longer stored" in caller(proxy.address, "signal once", message=["go", 1, "note"])
+
+
+@needs_raftoral
+@pytest.mark.parametrize("language", ["python"])
+def test_the_blocking_client_gives_signals_ids(ask, address, player):
+    app = raftoral.App(player.name)
+    with app.connect_blocking(address, codec=Sealing()) as client:
+        run = client.start(app.remote("Order", queue=player.name).options(id=player.name))
+        assert run.update("add", 0) == 1
+        for _ in range(2):
+            run.signal("go", Deposit(5), id="book")
+        with pytest.raises(raftoral.IdInUse, match="the signal 'go' with another value"):
+            run.signal("go", Withdrawal(5), id="book")
+        run.signal("go", "end")
+    assert ask("result") == [0, {"cents": 5}]
+
+
+TYPESCRIPT = """
+const { rejects } = require("node:assert");
+const { App, IdInUse } = require("raftoral");
+const [address, id] = process.argv.slice(1);
+const app = new App(id, { strict: false });
+const validate = ({ due, count = 1 }) => ({ value: { due: new Date(due), count } });
+const buy = app.function("Order", async () => {}, { schema: { "~standard": { validate } } }).options({ id });
+app.connect(address).then(async (connection) => {
+  const due = new Date("2030-01-01T12:00:00Z");
+  await buy.start({ due, count: 1 });
+  await rejects(buy.start({ due, count: 2 }), IdInUse);
+  await app.connect([address, address]);
+  await rejects(buy.start({ due }), /choose one with connection.use/);
+  await connection.use(() => buy.start({ due }));
+  process.exit();
+});
+"""
+
+
+def test_typescript_compares_what_its_schema_makes_of_the_input_and_guesses_no_connection(address, player):
+    player.start(input={"payloads": [payload({"due": "2030-01-01T14:00:00+02:00"})]})
+    subprocess.run([*interpreter("typescript"), "-e", TYPESCRIPT, address, player.name], check=True, timeout=PATIENCE)
 
 
 class Order(pydantic.BaseModel):

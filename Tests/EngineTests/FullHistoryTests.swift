@@ -51,6 +51,15 @@ final class FullHistoryTests: TwoShardsTestCase {
         XCTAssertEqual(events("signaled").count, 2)
     }
 
+    func test_theLimitsOfSignalsAndUpdatesNameTheirRemedies() {
+        here.apply(.limitNamespace(.init(limits: ["signals": 1, "updates": 1])))
+        here.run.state.limitsBox = here.machine.namespaces.standard.runLimits.map { .limits($0) }
+        here.signal("s", requestID: "first")
+        XCTAssertTrue("\(here.signal("s", requestID: "second"))".contains("--max-signals"))
+        here.update("first")
+        XCTAssertTrue(isRefused(here.update("second"), naming: "--max-updates"))
+    }
+
     func test_theSizeCountsAsTheEventsDo() {
         fill(to: 5, byteCount: 60 << 10)
         XCTAssertTrue(isRefused(here.signal("s"), naming: "--max-history-bytes"))

@@ -62,7 +62,7 @@ struct HistoryRoom {
         return CommandProblem(.payloadsTooLarge, "the history is full: \(remedy(for: limit))")
     }
 
-    private func remedy(for limit: RunLimit) -> String {
+    func remedy(for limit: RunLimit) -> String {
         "raise its limit with 'raftoral namespace update \(run.namespaceName) \(limit.flag)', and let the code continue as new"
     }
 

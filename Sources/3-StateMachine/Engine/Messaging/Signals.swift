@@ -87,7 +87,9 @@ package struct SignalPart: RunPart {
 
     private func requireRoomForSignalID(_ change: borrowing Change) throws(ExecutionRejection) {
         guard run.state.ownSignalCount < run.limits.signalCount else {
-            throw .invalid("the workflow has got \(run.limits.signalCount) signals, which is all that it may get")
+            let remedy = run.room.stalls(change.rules) ? ": \(run.room.remedy(for: .signals))" : ""
+            throw .invalid(
+                "the workflow has got \(run.limits.signalCount) signals, which is all that it may get\(remedy)")
         }
         var isFull: Bool {
             run.signalMemory.idByteCount + 60 * run.state.signalRequestIDs.count > Self.signalIDByteCountMax

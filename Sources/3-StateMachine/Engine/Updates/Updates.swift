@@ -36,6 +36,11 @@ package struct UpdatePart: RunPart {
             if !request.completionCallbacks.isEmpty { try attach(request, toUpdateAt: index, change) }
             return expectRepetition(at: index, change)
         }
+        if run.room.stalls(change.rules), run.isRunning, all.count >= run.limits.updateCount {
+            throw .precondition(
+                "the workflow has got \(all.count) updates, which is all that it may get: \(run.room.remedy(for: .updates))"
+            )
+        }
         try run.room.require(for: "update", byteCount: request.byteCount, change)
         try requireRoom(for: request)
         run.state.updates.append(WorkflowUpdate(request, admittedIndex: change.index))

@@ -236,7 +236,7 @@ struct Explanation {
             return "Start or add workers for its target, which 'raftoral endpoint list' shows, or correct the target."
         case .messageLimit:
             return
-                "Cancel, reset or terminate these workflows. Change their code to continue as new before it reaches the limit."
+                "Raise the limit with 'raftoral namespace update', or cancel these workflows. Change their code to continue as new before it reaches the limit."
         case .timedOut: return ofTimeout.remedy + " Terminating a run skips its remaining compensations."
         case .historyFull:
             return

@@ -135,6 +135,19 @@ def test_the_clock_of_the_test_server_skips_to_a_timeout_and_through_its_compens
     assert done == ["charge", "refund"]
 
 
+def test_the_test_server_ends_a_run_that_outlasts_its_timeout(durable):
+    app = raftoral.App("outlasting")
+
+    @app.function
+    async def sell(ctx):
+        async with ctx.saga() as undo:
+            undo.options(name="refund", attempts=2)(int, "no bank")
+            await ctx.receive("packed")
+
+    with pytest.raises(raftoral.RunFailed, match="has timed out, but does not end: step 'undo refund#1' is paused"):
+        result(durable(app).start(sell.options(timeout=timedelta(days=1))))
+
+
 @pytest.mark.parametrize("end", ["terminate", "cancel"])
 def test_the_end_of_a_caller_lets_its_awaited_call_compensate(site, end):
     site.serve()

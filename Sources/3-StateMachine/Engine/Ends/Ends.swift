@@ -2,7 +2,11 @@ import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
-extension Execution { var ending: EndPart { EndPart(run: self) } }
+extension Execution {
+    var ending: EndPart { EndPart(run: self) }
+    /// The run of a function has had its time to end after its timeout, and is still open.
+    package var isOverdue: Bool { state.passedTimeout?.isOverdue == true }
+}
 
 /// How a timeout and a cancellation end the run of a durable function.
 ///

@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralWorkflows
@@ -131,13 +132,27 @@ final class TimeSkipper: GroupService {
             return warnLater(of: "a deadline after the year 2198, where the clock ends: start a new test server")
         }
         warnAt = nil
-        guard let span = spans.min() else { return }
+        guard let span = spans.min() else { return endOverdueRuns() }
         // A jump of years is likely to end a workflow that waits for a message, which the test may be sending at this moment.
         let isFinal = span > Nanoseconds.seconds(UInt64(Self.executionTimeout.seconds / 2))
         guard !sleeps.isEmpty || workflows.isRunAwaited && !isFinal || node.clock.now >= pauseEnd else { return }
         if workflows.isRunAwaited { pause() }
         workflows.leap(span, on: clock)
         node.requestTurn()
+    }
+
+    /// A timeout only cancels a function, whose compensation may pause. With no deadline left, a test that awaits it would hang.
+    private func endOverdueRuns() {
+        guard !work.overdueRuns.isEmpty, workflows.isRunAwaited, node.clock.now >= pauseEnd else { return }
+        pause()
+        for run in work.overdueRuns.values {
+            let paused = run.pausedSteps.first.map { "step '\($0.id)' is paused" }
+            let request = Temporal.TerminateWorkflowExecutionRequest(
+                workflowExecution: run.execution,
+                reason: "the run has timed out, but does not end: \(paused ?? "it still waits after its cancellation")",
+                identity: "raftoral")
+            workflows.dispatcher.propose(.terminate(request: request), in: run.namespaceName) { _ in }
+        }
     }
 
     private func pause() { pauseEnd = node.clock.now + .milliseconds(Self.unaskedJumpMilliseconds) }

@@ -29,6 +29,8 @@ final class WorkInProgress: EffectJob {
     /// The types of activities that were taken for callers of a sleep. Their further attempts get no patience.
     private var sleeperTypes: Set<String> = []
     private(set) var endedRunCount = 0
+    /// The functions that do not end although their timeouts have cancelled them.
+    private(set) var overdueRuns: [LogIndex: Execution] = [:]
 
     init(_ workflows: Workflows) { self.workflows = workflows }
 
@@ -38,9 +40,12 @@ final class WorkInProgress: EffectJob {
             case .changed(let index):
                 let run = workflows.engine.run(index)
                 busyRuns[index] = run?.isBusy == true ? run : nil
+                overdueRuns[index] = run?.isOverdue == true ? run : nil
                 if busyRuns[index] == nil { patienceEnds[index] = nil }
             case .closed: endedRunCount += 1
-            case .namespaceDeleted(let number): busyRuns = busyRuns.filter { $0.value.state.namespace != number }
+            case .namespaceDeleted(let number):
+                busyRuns = busyRuns.filter { $0.value.state.namespace != number }
+                overdueRuns = overdueRuns.filter { $0.value.state.namespace != number }
             default: continue
             }
         }

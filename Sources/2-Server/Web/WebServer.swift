@@ -106,9 +106,20 @@ package final class WebServer {
         return transcoder
     }
 
-    /// The caller has chosen the workflow id, so a function's keys shall survive a lost start. Of two headers, the last one counts.
+    /// The caller has chosen the workflow id, so a function's keys shall survive a lost start.
     private static func askForSeed(in request: inout [UInt8]) {
-        let header = Array(NumberedFields(request[...]).all(StartField.header).joined())
+        var fields = ProtobufFields(request[...])
+        var (header, others, start) = ([UInt8](), [UInt8](), 0)
+        while let (number, value) = try? fields.next() {
+            let end = request.count - fields.leftByteCount
+            if number == StartField.header, case .bytes(let bytes) = value {
+                header += bytes
+            } else {
+                others += request[start..<end]
+            }
+            start = end
+        }
+        request = others
         request.appendField(StartField.header, header.setting(header: SDKName.seedHeader))
     }
 

@@ -97,6 +97,12 @@ def test_another_start_under_the_id_is_refused_unless_it_asks_for_reuse(processe
     assert function.work(END) != run_id and function.seed() == b""
 
 
+def test_a_start_over_http_keeps_its_header_and_cannot_choose_its_seed(function):
+    assert function.start_by_http(900, header={"fields": {"tenant": "t", SEED: "forged"}}).status == 200
+    fields = function.history().history.events[0].workflow_execution_started_event_attributes.header.fields
+    assert fields["tenant"].data == b'"t"' and uuid.UUID(json.loads(fields[SEED].data))
+
+
 def test_a_copy_runs_its_id_again_without_the_seed(processes, function):
     succeed(processes, *function.start_flags("900"))
     run_id = function.work(END)

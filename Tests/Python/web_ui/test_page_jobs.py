@@ -139,7 +139,7 @@ def test_a_function_runs_again_only_as_a_copy(tab, player):
     tab.shows(f"another type, queue or input already has this id: run {first.run_id}", within=tab.dialog)
     fill(tab, input="900")
     tab.confirm()
-    tab.shows("This workflow has already run.")
+    tab.shows("This workflow has already run.", within=tab.page.locator("body"))
     act(tab, "Start again…", "button")
     assert player.describe().workflow_execution_info.execution.run_id != first.run_id
 

@@ -48,7 +48,8 @@ extension ExecutionCommand.Start {
         if methods.allSatisfy(\.isPlain), methods[0].input != methods[1].input { throw last.otherStart }
         guard parent != nil || !header.hasName(withPrefix: SDKName.formatHeaderPrefix) else { return }
         let inputs = [request.input, first.input].map { RequestDigest(names: [], payloads: $0[...]) }
-        if inputs[1].isPlain, inputs[0].likeness(to: inputs[1]) == .other { throw last.otherStart }
+        // Equal values may have other notes, as after the renaming of a class, and a function cannot compare them itself.
+        if inputs.allSatisfy(\.isPlain), inputs[0].input != inputs[1].input { throw last.otherStart }
     }
 
     /// The first argument names the method, too, but a codec may have encoded it.

@@ -16,6 +16,17 @@ class Stalls:
 
     def __init__(self) -> None:
         self.report_times: collections.OrderedDict[str, float] = collections.OrderedDict()
+        # The last runs whose ends the server has refused.
+        self.refused_ids: collections.deque[str] = collections.deque(maxlen=STALLED_RUN_COUNT_MAX)
+
+    def repeats_refusal(self, run_id: str, attempt: int) -> bool:
+        """A server refuses the end of a run for which new events have come, and then begins with the first attempt again.
+
+        Any other refusal returns in the next attempt. A later attempt alone shows nothing, because it also follows a lost task.
+        """
+        if not (is_repeated := attempt > 1 and run_id in self.refused_ids):
+            self.refused_ids.append(run_id)
+        return is_repeated
 
     def takes_report(self, run_id: str, attempt: int, now: float) -> bool:
         times = self.report_times

@@ -170,9 +170,7 @@ class WorkflowTask(Decisions):
 
     def answered(self, error: CallError | None, answer: pb.RespondWorkflowTaskCompletedResponse) -> None:
         if error:
-            # A server refuses the end of a run for which new events have come, and then begins with the first attempt again.
-            # Any other refusal returns in the next attempt.
-            may_have_raced = self.closing is not None and self.task.attempt <= 1
+            may_have_raced = self.closing is not None and not self.runs.stalls.repeats_refusal(self.run_id, self.task.attempt)
             if error.code == "INVALID_ARGUMENT" and not may_have_raced or error.code in _REFUSALS:
                 self.worker.report(self.entry.run.workflow_id, error)
             return self.end(keeps_run=False)

@@ -136,7 +136,7 @@ def test_a_step_may_change_its_clients_and_not_its_data(durable):
     for _ in range(mistakes.DEPTH_MAX + 1):
         deep = [deep]
 
-    def use(session: Session, services: Services, order: Order, nested: list) -> None:
+    def use(session: Session, services: Services, order: Order, nested: list, ratio: float) -> None:
         session.count += 1
         services.call_count += 1
         order.model_copy(deep=True).items.append("gift")
@@ -147,7 +147,7 @@ def test_a_step_may_change_its_clients_and_not_its_data(durable):
 
     @app.function
     async def buy(ctx, order: Order, changes: bool):
-        await ctx.step(use, Session(), Services(Session()), order, copy.deepcopy(deep))
+        await ctx.step(use, Session(), Services(Session()), order, copy.deepcopy(deep), float("nan"))
         if changes:
             await ctx.step(add_gift, orders={"first": order})
 

@@ -121,7 +121,10 @@ class _NoData(Exception):
 
 
 def _content(value: object, depth: int = 0, is_in_record: bool = False) -> object:
-    """A copy for comparisons. Other objects than containers, dataclasses and models count only by their identity."""
+    """A copy for comparisons. Other objects than containers, dataclasses and models count only by their identity.
+
+    The `==` of such an object may raise. A tuple that begins with its address never calls that.
+    """
     if depth > DEPTH_MAX:
         raise RecursionError
     if isinstance(value, _ATOMS):
@@ -139,23 +142,13 @@ def _content(value: object, depth: int = 0, is_in_record: bool = False) -> objec
     elif is_in_record and type(value).__eq__ is object.__eq__:
         raise _NoData
     else:
-        return _Same(value)
+        return id(value), value
     try:
         return _content(fields, depth + 1, True)
     except _NoData:
         if is_in_record:
             raise
-        return _Same(value)
-
-
-class _Same:
-    """The `==` of an unknown object may raise, or return no truth value."""
-
-    def __init__(self, value: object) -> None:
-        self.value = value
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, _Same) and other.value is self.value
+        return id(value), value
 
 
 class Arguments:
@@ -177,7 +170,8 @@ class Arguments:
 
     def change(self) -> str | None:
         for name, content in self.contents() if self.before else ():
-            if name in self.before and self.before[name] != content:
+            # Within a list, NaN equals itself.
+            if name in self.before and [self.before[name]] != [content]:
                 code = getattr(inspect.unwrap(self.body), "__code__", None)
                 place = f" at {code.co_filename}:{code.co_firstlineno}" if code else ""
                 return (

@@ -15,7 +15,7 @@ import pytest
 from hypothesis import strategies as st
 from raftoral._errors import Unfit, Unstorable
 from raftoral._wire import schema as pb
-from raftoral._wire.rules import FORMAT_1, LENIENT, STRICT, UNKNOWN
+from raftoral._wire.rules import FORMAT_1, FORMAT_2, LENIENT, STRICT, UNKNOWN
 
 from functions.generated_values import TEXTS, History, portrait, typed
 from functions.sites import IS_LONG, node_command
@@ -80,7 +80,7 @@ def test_each_part_is_as_written_or_as_format_1_reads_it(style):
             value = pydantic.create_model("Box", orders=list[type(value)]).model_construct(orders=[value])
         # A validator of the whole record counts as one: it is idempotent for all fields, or not at all.
         is_idempotent = not style.startswith("whole") or not any(part in (LATER, CENTS) for part in parts.values())
-        for rules in LENIENT, STRICT:
+        for rules in FORMAT_2, LENIENT, STRICT:
             try:
                 packed, history = rules.pack(value, type(value), "it"), History()
             except Unstorable:
@@ -91,9 +91,9 @@ def test_each_part_is_as_written_or_as_format_1_reads_it(style):
                 for name, part in parts.items():
                     written, validated = visible(items[name]), visible(getattr(former, name, None))
                     allowed = {"validated": [validated], "either": [written, validated]}.get(part.outcome, [written])
-                    if (rules is STRICT or not is_idempotent) and (part.check or part is STRIPPED):
+                    if (rules is not FORMAT_2 or not is_idempotent) and (part.check or part is STRIPPED):
                         allowed.append(written)
-                    assert visible(getattr(read.orders[0] if is_nested else read, name)) in allowed, (seed, name, rules.is_strict, items)
+                    assert visible(getattr(read.orders[0] if is_nested else read, name)) in allowed, (seed, name, rules.flags, items)
 
 
 def model_of(fields, is_dataclass):

@@ -211,7 +211,8 @@ def test_a_subclass_of_a_scalar_is_a_loss(base):
             STRICT.pack(given, hint, "it")
 
 
-def test_a_field_that_validation_changes_again_is_read_by_a_lenient_run():
+@pytest.mark.parametrize(("rules", "amount"), [(FORMAT_2, 3.33), (LENIENT, 10 / 3), (STRICT, 10 / 3)])
+def test_only_a_stored_run_validates_an_assigned_field_again(rules, amount):
     price = create_model("Price", amount=Annotated[float, pydantic.AfterValidator(lambda amount: round(amount, 2))])
-    packed = LENIENT.pack(price(amount=1).model_copy(update={"amount": 10 / 3}), price, "a rounded price")
-    assert LENIENT.step_result("it", packed, price, History()).amount == 3.33
+    packed = rules.pack(price(amount=1).model_copy(update={"amount": 10 / 3}), price, "a rounded price")
+    assert rules.step_result("it", packed, price, History()).amount == amount

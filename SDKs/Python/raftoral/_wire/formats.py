@@ -49,6 +49,8 @@ class Format:
 
         # The code gets the error of a result that has never fitted its type hint.
         self.raises_unfit_results = number == 2 and not is_strict
+        # A field that was assigned after its validation passes its validators again when it is stored.
+        self.normalizes_fields = number == 2 and not is_strict
 
         is_checked = number >= 3 or is_strict
         # A renamed field, a removed patch, a moved signal, a timer of another length and a surplus command stall the run.

@@ -102,7 +102,7 @@ class Rules(Format):
             return b""
         declared = None if hint is UNKNOWN else ANY if hint is None or hint is type(None) else hint_of(hint)
         try:
-            stored = notes.write(value, declared, self.refuses_losses, self.sorts_sets)
+            stored = notes.write(value, declared, self.refuses_losses, self.sorts_sets, self.normalizes_fields)
         except Problem as problem:
             remedy = problem.remedy if isinstance(problem, TooDeep) else values.JSON_REMEDY
             raise Unstorable(f"{what} cannot be stored: {problem}. {remedy}") from None

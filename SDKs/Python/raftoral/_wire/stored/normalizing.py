@@ -1,4 +1,4 @@
-"""What a record's own validation adds to its stored fields. Format 1 validates in each read, and code relies on that."""
+"""What a record's own validation adds to its stored fields. Format 1 validates in each read, and stored runs rely on that."""
 
 import contextlib
 import copy

@@ -26,13 +26,13 @@ class Stored(NamedTuple):
     loss: Problem | None = None
 
 
-def write(value: object, hint: Hint | None, is_strict: bool, sorts_sets: bool = False) -> Stored:
+def write(value: object, hint: Hint | None, is_strict: bool, sorts_sets: bool = False, normalizes: bool = False) -> Stored:
     """Writes a value, and reads it again to find its loss. Without a hint, the reader is taken to name the value's classes."""
     if is_plain(value):
         text = to_json(value)
         if hint is None or hint.is_any or hint.source is type(value) or _needs_no_notes(value, text, hint):
             return Stored(text)
-    writer = Writer(normalizes=not is_strict, sorts_sets=sorts_sets)
+    writer = Writer(normalizes=normalizes, sorts_sets=sorts_sets)
     data, root = writer.split(value)
     text = to_json(data)
     notes: dict[str, Any] = {"shapes": list(writer.table), "root": root}

@@ -8,8 +8,9 @@ import raftoral
 from raftoral._wire import schema as pb
 from raftoral._wire import values
 from raftoral._wire.rules import FORMAT_2_STRICT, LENIENT
+from raftoral._worker.stalls import Stalls
 
-from functions.memory_history import History, decide, payloads
+from functions.memory_history import Decider, History, decide, payloads
 
 pytestmark = pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
 OTHER = raftoral.App("runs").remote("other", queue="others")
@@ -160,18 +161,105 @@ def test_a_kept_step_stalls_the_return_unless_it_is_awaited_or_closed(fate):
     assert first == "first" and {"forgotten": "never awaited", "awaited": "later completed", "closed": "completed", "failure": "failed"}[fate] in " ".join(rest)
 
 
-@pytest.mark.parametrize("is_at_once", [True, False])
-def test_a_step_is_cancelled_with_the_task_that_was_to_await_it(is_at_once):
+def test_a_cancelled_task_hides_no_missing_await():
+    async def work(ctx):
+        step(ctx, "charge")
+        asyncio.create_task(ctx.sleep(1)).cancel()
+        await step(ctx, "next")
+
+    [stall] = play(work)
+    assert "never awaited" in stall
+
+
+def test_a_step_that_a_cancelled_task_was_to_await_stalls_until_that_task_creates_it():
+    def racing(is_fixed):
+        async def gated(ctx, later):
+            await asyncio.Event().wait()
+            await (later or step(ctx, "loser"))
+
+        async def work(ctx):
+            loser = asyncio.create_task(gated(ctx, None if is_fixed else step(ctx, "loser")))
+            await step(ctx, "winner")
+            loser.cancel()
+
+        return work
+
+    decide(history := History("work", "runs"), racing(False))
+    history.complete("winner#1", payloads(None))
+    assert "let that task create it" in str(decide(history, racing(False)))
+    assert decide(history, racing(True)) is None and ending(history) == "completed"
+
+
+@pytest.mark.parametrize("is_kept", [False, True])
+def test_a_failure_hides_no_missing_await_of_its_handler(is_kept):
+    async def work(ctx):
+        try:
+            await step(ctx, "charge")
+            raise raftoral.Failed("sold out")
+        except raftoral.Failed:
+            _refund = [step(ctx, "refund")][:is_kept]
+            raise
+
+    assert "ctx.step(refund) was called and never awaited" in play(work)[1]
+
+
+def test_a_failed_saga_drops_the_steps_that_wait_in_line():
     async def work(ctx):
         async def gated(later):
             await asyncio.Event().wait()
             await later
 
-        loser = asyncio.create_task(gated(step(ctx, "loser")))
-        await (asyncio.sleep(0) if is_at_once else step(ctx, "winner"))
-        loser.cancel()
+        async def declined():
+            await step(ctx, "check")
+            raise raftoral.Failed("declined")
 
-    assert play(work) == ["winner", "completed"][is_at_once:]
+        with contextlib.suppress(raftoral.Failed):
+            async with ctx.saga() as saga:
+                await saga.options(name="charge", undo=mail).step(mail)
+                await asyncio.gather(gated(step(ctx, "ship")), declined())
+
+    assert play(work) == ["charge", "check", "undo charge", "completed"]
+
+
+@pytest.mark.parametrize("fate", ["ignored", "ignored in a stored run", "raced", "read", "caught", "cancelled"])
+@pytest.mark.parametrize("order", [("mail#1", "main#1"), ("main#1", "mail#1")])
+def test_a_failed_task_stalls_the_return_unless_something_has_awaited_it(fate, order):
+    async def work(ctx):
+        async def catching():
+            with contextlib.suppress(raftoral.StepFailed):
+                await step(ctx, "mail")
+
+        task = asyncio.create_task(catching() if fate == "caught" else step(ctx, "mail"))
+        task.add_done_callback(lambda _: fate == "read" and task.exception())
+        main = asyncio.create_task(step(ctx, "main"))
+        await asyncio.wait([task, main] if fate == "raced" else [main], return_when=asyncio.FIRST_COMPLETED)
+        if fate == "cancelled":
+            task.cancel()
+
+    history = History("work", "runs", FORMAT_2_STRICT if "stored" in fate else None)
+    error = decide(history, work)
+    for place in order:
+        if place == "main#1":
+            history.complete(place, payloads(None))
+        else:
+            history.add("activity_task_failed", scheduled_event_id=history.steps[place], failure={"message": "no such user"})
+        if (error := decide(history, work)) or history.is_closed:
+            break
+    assert "nothing has awaited it" in str(error) and "no such user" in str(error) if fate == "ignored" else history.is_closed
+
+
+def test_a_refused_end_is_an_error_only_if_it_is_refused_again():
+    async def work(ctx): ...
+
+    def refuse(method, data, answered, *_):
+        decider.outcome = method.request()
+        answered(raftoral.CallError("INVALID_ARGUMENT", "new events"), None)
+
+    (app := raftoral.App("runs")).function(work)
+    with Decider(app) as decider:
+        decider.send, decider.runs.stalls = refuse, Stalls()
+        # Each task is a second attempt, as after a lost one.
+        assert [bool(History("work", "runs").decide(decider)) for _ in range(2)] == [False, True]
 
 
 def test_a_step_that_a_failure_drops_delays_no_compensation():

@@ -30,7 +30,7 @@ def check() -> None:
     """Raises `UsageError` on a Python that lacks one of the parts."""
     try:
         operator.attrgetter(*_SELF_CANCELLERS, "futures._set_result_unless_cancelled", "Lock._loop")(asyncio)
-        operator.attrgetter("Task._fut_waiter", "tasks._GatheringFuture")(asyncio)
+        operator.attrgetter("Task._fut_waiter", "Task._log_traceback", "tasks._GatheringFuture")(asyncio)
         operator.attrgetter("_errors", "_parent_task")(asyncio.TaskGroup())
         operator.attrgetter("f_code.co_qualname")(frame_at())
     except AttributeError as error:
@@ -105,6 +105,10 @@ def waiting_frames(task: asyncio.Task[Any]) -> Iterator[FrameType]:
 def awaited_future(task: Any) -> asyncio.Future[Any] | None:
     future: asyncio.Future[Any] | None = task._fut_waiter
     return future
+
+
+def has_unread_error(task: Any) -> bool:
+    return bool(task._log_traceback)
 
 
 def is_gathering(future: asyncio.Future[Any]) -> bool:

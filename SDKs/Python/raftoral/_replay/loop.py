@@ -49,7 +49,7 @@ class Task(asyncio.Task[Any]):
     """It hashes by its order of creation, so the sets of `asyncio.wait` have the same order in every replay."""
 
     __slots__ = "code", "group_host", "parent", "scopes", "serial", "undos"
-    is_unwanted = False
+    is_unwanted = was_awaited = False
     # It has worked for a saga within which it does not run.
     is_shared = False
     # The scopes that are around all code that has awaited it.
@@ -77,7 +77,8 @@ class Task(asyncio.Task[Any]):
         return *scopes.get(), *(saga for saga, frame in loop.generator_sagas.items() if frame.f_back or saga in self.scopes)
 
     def add_done_callback(self, callback: Callable[[Any], object], /, *, context: contextvars.Context | None = None) -> None:
-        if self.scopes and internals.awaits_task(callback) and isinstance(waiter := asyncio.current_task(self.get_loop()), Task):
+        self.was_awaited |= (is_wait := internals.awaits_task(callback))
+        if self.scopes and is_wait and isinstance(waiter := asyncio.current_task(self.get_loop()), Task):
             around = set(waiter.current_scopes())
             self.waiter_scopes = around if self.waiter_scopes is None else around & self.waiter_scopes
         if isinstance(callback, functools.partial) and callback.args and isinstance(relay := callback.args[0], Relay):
@@ -100,7 +101,6 @@ class Task(asyncio.Task[Any]):
         for compensation in self.undos:
             compensation.is_interrupted = True
         loop: Any = self.get_loop()
-        loop.note_cancellation(self)
         canceller = internals.canceller(frame_at(1))
         if not canceller:
             self.is_unwanted = True
@@ -200,7 +200,7 @@ class _FixedLoop(_Base):  # type: ignore[misc]
 class RunLoop(_FixedLoop):
     # A run has more attributes than the 30 that Python keeps without a dictionary.
     __slots__ = (
-        "cancel_scopes", "deferred", "feeder", "generator_sagas", "idle_waiters",
+        "cancel_scopes", "deferred", "failed_tasks", "feeder", "generator_sagas", "idle_waiters",
         "is_abandoned", "is_evicted", "is_read_only", "mistake",
         "outer", "progress", "ready", "serials", "tasks",
     )  # fmt: skip
@@ -219,6 +219,7 @@ class RunLoop(_FixedLoop):
         # asyncio keeps the tasks of all runs in one set, so their hashes have to differ.
         self.serials = itertools.count(zlib.crc32(workflow_id.encode()))
         self.tasks: dict[Task, None] = {}
+        self.failed_tasks: list[Task] = []
         # Those whose cancellation has to wait.
         self.deferred: dict[Task, None] = {}
         # A generator shares its context variables with its consumer, so its sagas stay out of `scopes`.
@@ -347,11 +348,10 @@ class RunLoop(_FixedLoop):
         asyncio.Task.add_done_callback(task, self.forget)
         return task
 
-    def note_cancellation(self, task: Task) -> None:
-        """The task is about to be cancelled."""
-
     def forget(self, task: Task) -> None:
         del self.tasks[task]
+        if internals.has_unread_error(task):
+            self.failed_tasks.append(task)
         self.progress += 1
 
     def create_future(self) -> Future:

@@ -208,19 +208,10 @@ class Run(RunState):
                 RunState.settle(self)
         finally:
             sys.set_asyncgen_hooks(begin, finalize)
-        if self.unawaited.fresh and (complaint := self.unawaited.find_dropped()) and not self.is_failing():
+        if not self.is_evicted and (complaint := self.unawaited.find_dropped(self.is_failing())):
             self.stall(complaint)
         if holder:
             holder.suspend(self)
-
-    def begin_task(self, coroutine: Any, name: str | None, context: contextvars.Context | None) -> Task:
-        task = RunState.begin_task(self, coroutine, name, context)
-        self.unawaited.task_serial = task.serial
-        return task
-
-    def note_cancellation(self, task: Task) -> None:
-        if not (self.is_evicted or task.done() or self.main.done()):
-            self.unawaited.cancelled_serial = max(self.unawaited.cancelled_serial, task.serial)
 
     def has_foreign_change(self) -> bool:
         return self.holder is not None and not self.is_evicted and self.holder.is_seal_broken()
@@ -232,9 +223,8 @@ class Run(RunState):
         return isinstance(self.main.exception(), ContinueAsNew | None)
 
     def is_failing(self) -> bool:
-        """Then work that the code has not begun is dropped with the rest."""
-        is_undoing = any(getattr(saga, "undoing", None) for saga in self.sagas)
-        return self.is_evicted or self.is_cancel_requested or is_undoing or self.main.done() and not self.has_returned()
+        is_undoing = bool(self.sagas) and any(getattr(saga, "undoing", None) for saga in self.sagas)
+        return self.is_cancel_requested or is_undoing or self.main.done() and not self.has_returned()
 
     def leftovers(self) -> list[Task]:
         own = {*self.generators.closers, *(self.used_updates.begun.values() if self.used_updates else ())}
@@ -369,8 +359,12 @@ class Run(RunState):
             closing = command("fail_workflow_execution", failure=failure_of(failed, self.rules, has_store=self.has_store))
         if not self.is_over():
             return None
-        if self.unawaited.kept and not self.is_failing() and (complaint := self.unawaited.find_kept()):
+        if self.unawaited.kept and (complaint := self.unawaited.find_kept()):
             raise complaint
+        for task in self.failed_tasks if self.has_returned() and not self.is_cancel_requested else ():
+            if not task.was_awaited and internals.has_unread_error(task):
+                remedy = "await the task, or catch the error within it"
+                raise UsageError(f"a task has failed, and nothing has awaited it: {remedy}. It raised {task.exception()!r}") from task.exception()
         return command("cancel_workflow_execution") if self.is_return_cancelled else closing
 
     def continuation(self, arguments: pb.Payloads, digest: str, key: str | None = None) -> pb.Command:

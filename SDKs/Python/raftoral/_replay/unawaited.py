@@ -1,16 +1,17 @@
 """Finds the steps and children that a function has created and never awaited. Python would drop them with a warning.
 
-A task may get one as an argument, and be cancelled before it awaits that. So the cancellation of a task excuses the earlier ones.
+A failure or a cancellation of the run, or of a saga, drops those that were created before it. Those of its handlers still count.
 """
 
+import sys
 import weakref
 from collections.abc import Coroutine
 from typing import Any
 
 from .._errors import UsageError
 
-# The coroutine, the serial of the newest task then, the method of the context that has made it, and its first argument.
-_Created = tuple[Any, int, str, object]
+# The coroutine, whether a handler of an exception has created it, the method of the context, and its first argument.
+_Created = tuple[Any, bool, str, object]
 
 
 def _is_unbegun(coroutine: Any) -> bool:
@@ -20,40 +21,35 @@ def _is_unbegun(coroutine: Any) -> bool:
 def _complaint(method: str, subject: object) -> UsageError:
     name = subject if isinstance(subject, str) else getattr(subject, "__name__", None) or getattr(subject, "name", "...")
     return UsageError(
-        f"ctx.{method}({name}) was called and never awaited, so it would not happen: "
-        "write await before it, or give it to asyncio.create_task"
+        f"ctx.{method}({name}) was called and never awaited, so it would not happen: write await before it. "
+        "If it was given to a task that was cancelled, let that task create it"
     )
 
 
 class Unawaited:
-    __slots__ = "cancelled_serial", "fresh", "kept", "task_serial"
-
     def __init__(self) -> None:
         # Those that the code has created since it was last blocked, and the earlier ones that it had not begun then.
         self.fresh: list[_Created] = []
         self.kept: list[_Created] = []
-        # Of the newest task, and of the newest one that was cancelled.
-        self.task_serial = self.cancelled_serial = 0
 
     def add(self, coroutine: Coroutine[Any, Any, Any], method: str, subject: object) -> None:
-        self.fresh.append((coroutine, self.task_serial, method, subject))
+        self.fresh.append((coroutine, sys.exception() is not None, method, subject))
 
-    def find_dropped(self) -> UsageError | None:
+    def find_dropped(self, is_failing: bool) -> UsageError | None:
         """Nothing that follows a dropped one is recorded yet, so the run can continue once the `await` is there."""
         complaint = None
+        if is_failing:
+            self.fresh, self.kept = ([one for one in created if one[1]] for created in (self.fresh, self.kept))
         while self.fresh:
-            coroutine, serial, method, subject = self.fresh.pop()
-            if serial >= self.cancelled_serial and _is_unbegun(coroutine):
+            coroutine, is_of_handler, method, subject = self.fresh.pop()
+            if _is_unbegun(coroutine):
                 reference = weakref.ref(coroutine)
                 del coroutine
                 if (held := reference()) is None:
                     complaint = _complaint(method, subject)
                 else:
-                    self.kept.append((held, serial, method, subject))
+                    self.kept.append((held, is_of_handler, method, subject))
         return complaint
 
     def find_kept(self) -> UsageError | None:
-        for coroutine, serial, method, subject in self.kept:
-            if serial >= self.cancelled_serial and _is_unbegun(coroutine):
-                return _complaint(method, subject)
-        return None
+        return next((_complaint(method, subject) for coroutine, _, method, subject in self.kept if _is_unbegun(coroutine)), None)

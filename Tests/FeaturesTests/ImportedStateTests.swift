@@ -126,7 +126,8 @@ extension ExecutionState {
             ["family", parent?.execution, parent?.initiatedEventID, root, children.map(\.recorded)],
             ["messages", isRunning ? messages.map(\.initiatedEventID).filter { $0 > 0 } : []],
             ["requests", signalRequestIDs, inheritedSignalCount, attachedRequests, resetRequestID],
-            ["ids", chosenIDs?.followsFunction == true ? chosenIDs?.encoded() : nil],
+            // A run's own ids follow from its events, which record no rejection of an update.
+            ["ids", chosenIDs?.followsFunction == true, chosenIDs?.firstStart, chosenIDs?.earlier ?? []],
             ["repairs", origins, awaitsFamilyMilliseconds, holdsRepairedActivities, dismissal, isCancelledAfterEnd],
             ["retries", recordedUpdates.map(\.askedMilliseconds), earlierUpdates.map(\.fingerprint)],
             ["updates", recordedUpdates.map { ($0.updateID, $0.acceptedEventID, $0.completedEventID) }],

@@ -1,6 +1,7 @@
 // How runs and steps end, also on servers that lack an ability. A new worker replays the history for each workflow task.
 
 const { deepStrictEqual: equal, match, ok } = require("node:assert");
+const { spawnSync } = require("node:child_process");
 const { test } = require("node:test");
 const { App, Failed } = require("raftoral");
 const { RetryState } = require("../../SDKs/TypeScript/dist/wire/schema");
@@ -22,14 +23,17 @@ async function advance(run, body, abilities, options) {
   return stall?.message ?? end ?? String(run.openSteps().map((step) => step.activityType.name));
 }
 
-/** Each event is a step's name, "timer" or "cancel". Returns what `advance` has seen before the first, and after each. */
+/** Each event is a step's name, with "!" if it fails, "timer" or "cancel". Returns what `advance` has seen before the first, and after each. */
 async function play(body, ...events) {
   const run = new OneRun();
   const seen = [await advance(run, body)];
+  const named = (name) => run.openSteps().find((step) => step.activityType.name === name);
   for (const event of events) {
     if (event === "timer") run.add("timerFired", { startedEventId: run.openTimers()[0].id });
     else if (event === "cancel") run.add("workflowExecutionCancelRequested");
-    else run.complete(run.openSteps().find((step) => step.activityType.name === event));
+    else if (event.endsWith("!"))
+      run.add("activityTaskFailed", { scheduledEventId: named(event[0]).id, failure: { message: "no" } });
+    else run.complete(named(event));
     seen.push(await advance(run, body));
   }
   return seen.join(" > ");
@@ -50,6 +54,41 @@ test("a return waits for the loser of Promise.race, and for an awaited child", a
   equal(await advance(run, body), "");
   run.add("childWorkflowExecutionCompleted", { initiatedEventId: run.all("startChildWorkflowExecutionInitiated")[0].id });
   equal(await advance(run, body), "Completed");
+});
+
+test("a failure that nothing has awaited stalls a return, unless the run is cancelled or has older rules", async (t) => {
+  t.mock.method(console, "warn", () => {});
+  const bare = (ctx) => void work(ctx, "a");
+  const bug = (ctx) => void work(ctx, "a").then(() => Promise.reject(new TypeError("bug")));
+  match(await play(bare, "a!", "cancel"), /^a > .*nothing awaits .* \(no\): await it, or catch its error > Completed$/);
+  match(await play((ctx) => bug(ctx) ?? ctx.continueAsNew(), "a"), /has failed \(bug\)/);
+  equal(await play((ctx) => void work(ctx, "a").catch(() => {}), "a!"), "a > Completed");
+  equal(await play((ctx) => Promise.race([work(ctx, "a"), work(ctx, "b")]), "b", "a!"), "a,b > a > Completed");
+  equal(await play((ctx) => bare(ctx) ?? work(ctx, "b"), "a!", "b!"), "a,b > b > Failed");
+  equal(await advance(OneRun.stored([2]), () => void Promise.reject(new Failed())), "Completed");
+});
+
+test("a failure that nothing has awaited stalls no other run", async () => {
+  const bodies = [() => {}, () => void Promise.reject(new Failed("mine")), () => {}];
+  match(String(await Promise.all(bodies.map((body) => play(body)))), /^Completed,.*mine.*,Completed$/);
+});
+
+test("a refused end is reported only if it has not raced with a new event", async () => {
+  for (const [attempt, next, isReported] of [
+    [1, 1, false],
+    [2, 1, false],
+    [2, 3, true],
+  ]) {
+    const [run, app, reports] = [new OneRun(), new App("queue"), []];
+    app.function("main", async () => {});
+    run.deploy(app);
+    const { worker } = run.runs;
+    worker.report = (_, error) => reports.push(error);
+    worker.client.describe = async () => ({ pendingWorkflowTask: { attempt: next } });
+    worker.client.channel.send = () => setImmediate(run.endTask, { stall: true }) && Promise.reject({ code: "INVALID_ARGUMENT" });
+    await run.task({ attempt });
+    equal(reports.length > 0, isReported);
+  }
 });
 
 test("a wait that is left over neither keeps the run open nor continues its branch", async () => {
@@ -192,9 +231,29 @@ test("a function sees the runtime's own promises and events, and the application
   t.after(() => process.off("unhandledRejection", listener));
   const listeners = process.rawListeners("unhandledRejection");
   const body = () => {
-    Promise.reject(new Failed("nothing awaits this"));
+    Promise.reject(new Failed("lost"));
     ok(globals().every((one, index) => one === before[index]));
   };
-  equal(await play(body), "Completed");
+  match(await play(body), /has failed \(lost\)/);
   equal(process.rawListeners("unhandledRejection"), listeners);
+});
+
+test("a branch that fails early neither ends the process nor warns, whatever the application's flags and listeners", () => {
+  const script = `const { App } = require("raftoral"), { OneRun } = require("./one_run");
+    for (let count = 0; count < 11; count++) process.on("unhandledRejection", () => console.log("heard"));
+    const [app, run] = [new App("queue"), new OneRun()];
+    app.function("main", async (ctx) => {
+      const early = ctx.step("a", () => {});
+      await ctx.receive("go").then(() => early).catch(() => {});
+    });
+    run.deploy(app);
+    run.task()
+      .then(() => run.add("activityTaskFailed", { scheduledEventId: run.openSteps()[0].id }) ?? run.task())
+      .then(() => run.signal("go") ?? run.task())
+      .then(() => console.log(run.isClosed()));`;
+  for (const mode of ["throw", "strict", "warn"]) {
+    const flags = [`--unhandled-rejections=${mode}`, "-e", script];
+    const { stdout, stderr } = spawnSync(process.execPath, flags, { cwd: __dirname, encoding: "utf8" });
+    equal([stdout, stderr.match(/\w+Warning/g)], ["true\n", ["MaxListenersExceededWarning"]]);
+  }
 });

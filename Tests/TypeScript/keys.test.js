@@ -39,6 +39,12 @@ test("without an id, only the first step of a name has a key", async () => {
   equal(await keys(new OneRun(), charges([17, undefined])), [KEY_OF_17, undefined]);
 });
 
+test("the steps of ctx.now and ctx.read take no id, so a middleware can read all their keys", async () => {
+  const accounts = new App("other").remoteObject("Account", { queue: "bank" });
+  const body = (ctx) => Promise.all([1, 2].flatMap(() => [ctx.now(), ctx.read(accounts, "ada")]));
+  equal(new Set((await keys(new OneRun(), body)).filter(Boolean)).size, 4);
+});
+
 test("keys go by position if the app is not strict, and in stored runs even despite ids", async () => {
   const [first, second] = await keys(new OneRun(), charges([undefined, undefined]), { strict: false });
   equal([first, typeof second], [FIRST_KEY, "string"]);

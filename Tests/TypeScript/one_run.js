@@ -126,12 +126,12 @@ class OneRun {
   }
 
   /** One workflow task. Returns its `stall`, or the `answer` to the query "seen". */
-  async task() {
+  async task(fields = {}) {
     const previousStartedEventId = this.all("workflowTaskStarted").at(-1)?.id ?? 0;
     this.add("workflowTaskScheduled");
     this.add("workflowTaskStarted");
     const ids = { workflowExecution: this.execution, previousStartedEventId, startedEventId: this.events.length };
-    const task = message("PollWorkflowTaskQueueResponse", { ...ids, queries: { seen: { queryType: "seen" } } });
+    const task = message("PollWorkflowTaskQueueResponse", { ...ids, ...fields, queries: { seen: { queryType: "seen" } } });
     task.history = { events: this.events.slice(this.runs.cache.entries.size ? previousStartedEventId : 0) };
     const { stall, completion } = await new Promise((resolve) => {
       this.endTask = resolve;

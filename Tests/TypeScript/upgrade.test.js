@@ -3,6 +3,9 @@
 
 const { deepStrictEqual: equal, match } = require("node:assert");
 const { randomUUID } = require("node:crypto");
+const { mkdtempSync, rmSync } = require("node:fs");
+const { tmpdir } = require("node:os");
+const { join } = require("node:path");
 const { test } = require("node:test");
 const { App, signal } = require("raftoral");
 const { OneRun } = require("./one_run");
@@ -14,13 +17,13 @@ const NOTHING = schemaOf(() => ({ issues: [{ message: "no" }] }));
 const PARSED = schemaOf((text) => ({ value: JSON.parse(text) }));
 
 /** Without a cache, each task and query replays. `outcome` gives the result of a run, or the first stall. */
-async function served(t, body, { namespace, app = new App(randomUUID(), { lease: "2m" }) } = {}) {
+async function served(t, body, { app = new App(randomUUID(), { lease: "2m" }), ...options } = {}) {
   const fn = app.function("fn", body);
   const logger = { ...console, warn() {} };
   const stall = new Promise((resolve) => {
     logger.error = (_, error) => resolve(`stall: ${error.message}`);
   });
-  const { close } = await app.serve(undefined, { logger, namespace, cache: 0, grace: 0 });
+  const { close } = await app.serve(undefined, { ...options, logger, cache: 0, grace: 0 });
   t.after(close);
   return { app, fn, close, outcome: (run) => Promise.race([stall, run.result()]) };
 }
@@ -90,6 +93,45 @@ test("a stored run replays what release 0.6 has decided about a cancellation by 
     run.add("childWorkflowExecutionCompleted", { initiatedEventId: calls()[0].id });
     for (const sdk of [PREVIOUS, undefined]) equal(await task(run, body, sdk), "fits");
     equal(String(calls().map((call) => call.workflowId.split("/")[3])), expected);
+  }
+});
+
+test("release 0.6 stalls where a new worker has decided otherwise about such a cancellation, and a new worker continues", async () => {
+  const body = (ctx, app) => {
+    const call = (key) => ctx.child(app.remoteObject("Account", { queue: "bank" }).remoteMethod("add").of(key));
+    ctx.onQuery("seen", () => "fits");
+    return Promise.allSettled([call("a").then(() => call("next")), ctx.sleep("1h")]).then(() => {});
+  };
+  for (const strict of [true, false]) {
+    const run = new OneRun();
+    await task(run, body, PREVIOUS, strict);
+    run.add("workflowExecutionCancelRequested");
+    run.add("childWorkflowExecutionCompleted", { initiatedEventId: run.all("startChildWorkflowExecutionInitiated")[0].id });
+    equal(await task(run, body), "fits");
+    match(await task(run, body, PREVIOUS), /TMPRL1100/);
+    equal(await task(run, body), "fits");
+  }
+});
+
+test("a client of release 0.6 sends a large signal to a newer run, and to its child", async (t) => {
+  const store = mkdtempSync(join(tmpdir(), "store-"));
+  t.after(() => rmSync(store, { recursive: true }));
+  const body = async (ctx, isChild) => {
+    if (!isChild) await ctx.startChild(fn.options({ id: `${ctx.id}-child` }), true);
+    return (await ctx.receive("text")).length;
+  };
+  const { app, fn, outcome } = await served(t, body, { store });
+  const older = new (require(PREVIOUS).App)("older");
+  t.after((await older.connect(undefined, { store })).close);
+  const { id } = await fn.start();
+  // A query is answered only after the first workflow task, by whose flags that release would refuse the run.
+  for (const one of [id, `${id}-child`]) {
+    await fn.handle(one).query("__stack_trace");
+    await older
+      .remote("fn", { queue: app.queue })
+      .handle(one)
+      .signal("text", "x".repeat(3 << 20));
+    equal(await outcome(fn.handle(one)), 3 << 20);
   }
 });
 

@@ -8,7 +8,7 @@ import type { Context, DurableFunction } from "../types";
 import { packAttributes } from "../wire/attributes";
 import { duration } from "../wire/durations";
 import { keyAttribute, keyText } from "../wire/flow-keys";
-import { FORMAT_HEADER, REFERENCES_HEADER } from "../wire/formats";
+import { FORMAT_HEADERS, REFERENCES_HEADER } from "../wire/formats";
 import { METHOD_HEADER, SEED_HEADER } from "../wire/names";
 import { has, type Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
@@ -118,7 +118,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
 
   private complete(client: Client, request: Start, fields: api.Header["fields"]): void {
     if (client.settings.tracing) Object.assign(fields, traceHeader(client.settings.tracing).fields);
-    if (this.body) fields[FORMAT_HEADER] = put(undefined);
+    if (this.body) Object.assign(fields, FORMAT_HEADERS);
     request.header = { fields };
     request.requestId = this.chosen.signalId ?? randomUUID();
     if (this.chosen.delay) request.workflowStartDelay = duration(this.chosen.delay);

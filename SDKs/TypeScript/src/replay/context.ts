@@ -316,7 +316,7 @@ class RunContext implements Context {
   }
 
   async now(): Promise<Date> {
-    const step = new Step(this.#run, this.#run.identify("now"), "now", async () => new Date().toISOString(), {});
+    const step = new Step(this.#run, this.#run.identify("now", undefined, true), "now", async () => new Date().toISOString(), {});
     step.isClock = true;
     return new Date(await step.promise);
   }

@@ -6,6 +6,7 @@ import type { Init } from "../wire/protobuf";
 import type { Command, Payloads } from "../wire/schema";
 import type { Cancellation } from "./cancellations";
 import type { ResultKind } from "./room";
+import { findsRejections } from "./runtime";
 
 /** A scope, as its operations and the scopes within it see it. */
 export interface Branch {
@@ -115,7 +116,8 @@ export class Operation {
       this.cancellation?.tell(this.scope);
     }
     if (this.isUnwanted || error) {
-      this.promise.catch(ignore);
+      // Failed work that nothing awaits stalls the run at its end.
+      if (this.isUnwanted || !this.isWork || !findsRejections) this.promise.catch(ignore);
       this.reject(this.isUnwanted ? new Cancelled(`${this.id} was cancelled`) : error);
     } else {
       this.resolve(value as never);

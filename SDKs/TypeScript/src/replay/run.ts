@@ -6,7 +6,7 @@ import { TRACE_HEADER } from "../wire/codec";
 import { lengthOf } from "../wire/durations";
 import { failureOf } from "../wire/failures";
 import { keyAttribute, storedKey } from "../wire/flow-keys";
-import { FORMAT_HEADER } from "../wire/formats";
+import { FORMAT_HEADERS } from "../wire/formats";
 import { HELD_HEADER, KEYS_HEADER, SEED_HEADER, SEEN_MARKER, SIGNALS_HEADER, WAIT_MARKER } from "../wire/names";
 import { objectIdOf } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
@@ -20,6 +20,7 @@ import type { Holder } from "./objects/holder";
 import type { Branch } from "./operation";
 import { Wait } from "./operations";
 import { Patches } from "./patches";
+import type { Rejections } from "./runtime";
 import { IO_REMEDY } from "./scheduler";
 import { Signals } from "./signals";
 import { RunState } from "./state";
@@ -45,6 +46,7 @@ export class Run extends RunState {
   readonly patches = new Patches(this);
   /** The search attributes that the next run inherits. */
   readonly attributes: Record<string, api.Payload> = {};
+  readonly rejections: Rejections = new Map();
   updates?: Updates;
   holder?: Holder;
   /** The objects whose keys it or a waiting ancestor holds. */
@@ -227,6 +229,12 @@ export class Run extends RunState {
     return Boolean(this.outcome) && !this.sagas.size && !this.isWindingUp();
   }
 
+  /** Whether the function's result would hide a failure. The runtime tells that only after the macrotask of its code. */
+  hidesFailure(): boolean {
+    if (!this.rejections.size || !this.rules.hasSafeEnds || this.isCancelRequested) return false;
+    return this.hasEnded() && "value" in Object(this.outcome);
+  }
+
   closingCommand(): Init<api.Command> | undefined {
     if (this.mistake) throw this.mistake;
     const closing = this.outcome && this.commandFor(this.outcome);
@@ -264,7 +272,7 @@ export class Run extends RunState {
   headerFor(name: string, isOwn: boolean, isAwaited = true): api.Header {
     const fields: api.Header["fields"] = { ...this.header?.fields, [KEYS_HEADER]: put(uuid5(this.originalId, name)) };
     if (isAwaited && this.heldKeys) fields[HELD_HEADER] = put(this.heldKeys);
-    if (isOwn) fields[FORMAT_HEADER] = put(true);
+    if (isOwn) Object.assign(fields, FORMAT_HEADERS);
     return { fields };
   }
 

@@ -1,17 +1,29 @@
 // All that depends on how Node.js, Bun and Deno work inside. `checkRuntime` tests it when an app begins to serve.
 
 import type { EventEmitter } from "node:events";
-import { ignore, intended, UsageError } from "../errors";
+import { Cancelled, ignore, intended, UsageError } from "../errors";
 
 type Listener = (...details: unknown[]) => void;
+/** By their promises, the errors of a run that nothing has handled so far. */
+export type Rejections = Map<unknown, unknown>;
 const REJECTION = "unhandledRejection";
 const events: EventEmitter = process;
 const { Bun, Deno } = globalThis as { Bun?: { main: string }; Deno?: object };
+/**
+ * Whether the runtime tells in time which rejections are unhandled, and does nothing else about them. Bun and Deno tell too late,
+ * a flag makes Node.js exit or warn, and a test runner's sandbox has only a copy of `process`.
+ */
+export const findsRejections =
+  !Bun &&
+  !Deno &&
+  process instanceof Object &&
+  !/unhandled.rejections.(strict|warn)/.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`);
 
 // Bun runs the first tick of a process before the microtasks that are queued.
 process.nextTick(ignore);
 
 let hasTicked = false;
+let watched: Rejections | undefined;
 
 function ownTick(callback: () => void): void {
   const before = hasTicked;
@@ -29,14 +41,18 @@ export function blocked(): Promise<void> {
  * that, which Bun and Deno lack, and which slows all promises down. So this is the one global that a worker wraps, and only
  * within the macrotask in which functions execute. Returns what ends the watch.
  */
-export function watchTicks(): () => void {
+export function watchMacrotask(rejections?: Rejections): () => void {
   const outer = process.nextTick;
+  absorbRejections();
+  watched = findsRejections ? rejections : undefined;
   process.nextTick = (...args) => {
     hasTicked = true;
     outer.apply(process, args);
   };
   return () => {
     process.nextTick = outer;
+    watched = undefined;
+    releaseRejections();
   };
 }
 
@@ -47,8 +63,9 @@ export function takeTicks(): boolean {
   return result;
 }
 
-function absorb(reason: unknown): void {
+function absorb(reason: unknown, promise?: unknown): void {
   try {
+    if (!(intended(reason) instanceof Cancelled)) watched?.set(promise, reason);
     if (!intended(reason)) console.warn("a branch of a durable function has failed, and nothing awaits it yet:", reason);
   } catch {
     // An error that cannot be printed must not end the process either.
@@ -62,13 +79,17 @@ function listenAlone(name: string, listener: Listener): () => void {
   events.on(name, listener);
   return () => {
     events.off(name, listener);
+    // Node.js would warn of too many listeners again each time.
+    const limit = events.getMaxListeners();
+    if (others.length > limit) events.setMaxListeners(0);
     for (const other of others) events.on(name, other);
+    if (others.length > limit) events.setMaxListeners(limit);
   };
 }
 
 /** Node.js reports rejections after each macrotask, and warns of those that are handled later. */
 function guardNode(): () => void {
-  const ends = [listenAlone(REJECTION, absorb), listenAlone("rejectionHandled", ignore)];
+  const ends = [listenAlone(REJECTION, absorb), listenAlone("rejectionHandled", (promise) => watched?.delete(promise))];
   return () => {
     for (const end of ends) end();
   };

@@ -181,12 +181,12 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
     return `${name}-${count}`;
   }
 
-  /** The steps of an update are counted apart, because updates overlap. A compensation always has a key. */
-  identify(name: string, given?: StepOptions["id"], isCompensation = false): StepIdentity {
+  /** The steps of an update are counted apart, because updates overlap. Compensations and the SDK's own steps need no id for a key. */
+  identify(name: string, given?: StepOptions["id"], alwaysHasKey = false): StepIdentity {
     const updateId = this.scope()?.updateId;
     const id = given !== undefined && this.rules.hasStepIds ? storable(String(given)) : undefined;
     return (
-      this.places.next(updateId ? `${updateId}/${name}` : name, id, isCompensation || !this.rules.needsStepIds) ??
+      this.places.next(updateId ? `${updateId}/${name}` : name, id, alwaysHasKey || !this.rules.needsStepIds) ??
       this.refuse(
         `two steps '${name}' have the id ${JSON.stringify(id)}, and would share a key: remove the duplicates from the items. ` +
           "If the step has to act again, add the position or the round to its id",

@@ -37,14 +37,15 @@ export class Speculation {
   ) {}
 
   /** The encoded decisions. None if a real task has to make them, or has to report a bug. */
-  decide(result: Payloads): Promise<Buffer | undefined> {
+  async decide(result: Payloads): Promise<Buffer | undefined> {
     const { run, commandByteCount } = this.entry;
     run.room.byteCount += commandByteCount + sizeOf(result) + EVENTS_BYTE_COUNT;
     run.hasAskedIfReplaying = false;
     run.onDisturbed = (error) => {
       this.disturbance = error;
     };
-    return isolated(() => this.execute(result), this.runs.variables);
+    const data = await isolated(() => this.execute(result), this.runs.variables, run.rejections);
+    return run.hidesFailure() ? undefined : data;
   }
 
   private async execute(result: Payloads): Promise<Buffer | undefined> {

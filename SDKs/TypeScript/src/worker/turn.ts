@@ -36,6 +36,12 @@ function readable(thrown: unknown): unknown {
   }
 }
 
+function unawaited(run: Run): UsageError {
+  const [cause] = run.rejections.values();
+  const problem = `the function has returned, but nothing awaits a step or a branch that has failed (${newFailure(cause).message})`;
+  return new UsageError(`${problem}: await it, or catch its error`, { cause });
+}
+
 export function queryResult(run: Run, query: api.WorkflowQuery, error?: unknown): Init<api.WorkflowQueryResult> {
   try {
     if (error) throw error;
@@ -71,6 +77,7 @@ export class Turn {
   async perform(): Promise<void> {
     const { runs, runId, task, worker, decisions } = this;
     const { client } = worker;
+    const { run } = this.entry;
     let sent = 0;
     runs.turns.set(runId, this);
     try {
@@ -79,12 +86,12 @@ export class Turn {
       if (client.channel.hasSeenReference) await runs.large.loadTask(task, events, this.entry);
       const feed = this.feedOf(events);
       if (client.limits.finishesSteps) this.observe(events);
-      if (!(await isolated(() => this.decide(feed), runs.variables))) await this.resume(feed);
+      if (!(await isolated(() => this.decide(feed), runs.variables, run.rejections))) await this.resume(feed);
+      if (run.hidesFailure()) throw unawaited(run);
       const { completion, bound, calling, closing } = decisions;
       if (calling) await client.requireObjects(calling.id, worker.app.lease);
       if (bound) await client.requireUndo(bound.id, worker.app.lease);
       const common = runs.cache.countMax && !worker.isStopping ? runs.stickyFields : runs.plainFields;
-      const { run } = this.entry;
       const whole = client.encode(COMPLETE, completion, common);
       decisions.byteCount = whole.length;
       const isLarge = run.hasStore && client.channel.transfers.isLarge(whole);
@@ -100,7 +107,7 @@ export class Turn {
       this.accept(await client.channel.send(COMPLETE, data, options), sent);
     } catch (error) {
       // The server repeats the task, and a new replay takes the place of this one.
-      this.entry.run.onDisturbed = undefined;
+      run.onDisturbed = undefined;
       this.point?.miss();
       if (sent) this.refused(error as CallError);
       else this.fail(readable(error));
@@ -162,7 +169,7 @@ export class Turn {
       // Each pause leaves half of the time to the later ones.
       span /= 2;
       await expose(entry.run, performance.now() + span);
-      if (await isolated(() => this.decide(feed), runs.variables)) return;
+      if (await isolated(() => this.decide(feed), runs.variables, entry.run.rejections)) return;
     }
   }
 
@@ -198,13 +205,18 @@ export class Turn {
     this.decisions.accept(answer.activityTasks, sent, answer.resetHistoryEventId || undefined);
   }
 
-  private refused(error: CallError): void {
+  private async refused(error: CallError): Promise<void> {
+    const { worker, task } = this;
+    const { workflowId, runId } = task.workflowExecution;
+    if (error.code !== "INVALID_ARGUMENT" && error.code !== "PERMISSION_DENIED") return;
     // A server refuses the end of a run for which new events have come, and then begins with the first attempt again.
     // Any other refusal returns in the next attempt.
-    const mayHaveRaced = this.decisions.closing && this.task.attempt <= 1;
-    if ((error.code === "INVALID_ARGUMENT" && !mayHaveRaced) || error.code === "PERMISSION_DENIED") {
-      this.worker.report(this.entry.run.workflowId, error);
+    if (error.code === "INVALID_ARGUMENT" && this.decisions.closing) {
+      if (task.attempt <= 1) return;
+      const described = await worker.client.describe(workflowId, runId).catch(ignore);
+      if (described && described.pendingWorkflowTask.attempt <= 1) return;
     }
+    worker.report(workflowId, error);
   }
 
   private fail(error: unknown): void {

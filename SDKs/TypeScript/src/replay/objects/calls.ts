@@ -176,7 +176,8 @@ export class Read extends Step {
       const { removed, declared } = notesOf(stored);
       return stored && { state: STRICT.take(stored), removed, declared };
     };
-    super(run, run.identify(`read ${model.name} ${key}`), `read ${model.name}`, body, { attempts: Infinity, backoffMax: "10s" });
+    const identity = run.identify(`read ${model.name} ${key}`, undefined, true);
+    super(run, identity, `read ${model.name}`, body, { attempts: Infinity, backoffMax: "10s" });
   }
 
   complete(result: Payloads): void {

@@ -14,7 +14,7 @@ import XCTest
 final class ImportedStateTests: XCTestCase {
     func test_afterEachStepOfTheTracesTheReaderFindsTheEnginesState() throws {
         let features =
-            "Activities Deployments Diagnosis IDs Messaging Nexus Pauses Repairs Resets Runs SwiftRuns Timers Updates WorkflowTasks"
+            "Activities Deployments Diagnosis Ends IDs Messaging Nexus Pauses Repairs Resets Runs SwiftRuns Timers Updates WorkflowTasks"
         for feature in features.split(separator: " ").map(String.init) {
             var readers: [Rereader] = []
             _ = try Traces.differences(in: feature) {
@@ -73,6 +73,7 @@ private final class Rereader: TracedFeature {
         for (found, expected) in zip(state.facts, flushed.wholeState.facts).prefix(run.isSwiftWorkflow ? 1 : .max) {
             XCTAssertEqual(found, expected, place)
         }
+        if engine.rules == .newest { XCTAssertEqual(state.hasOnlyWaited, run.state.hasOnlyWaited, place) }
         // No history has an update that waits for its task, and a paused run loses the task that a worker has.
         if run.workflowTask.pending?.isSpeculative != true, !run.isPaused {
             XCTAssertEqual(read.state.workflowTask != nil, run.workflowTask.pending != nil, place)

@@ -7,12 +7,11 @@ import functools
 import signal
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Sequence
 from datetime import timedelta
-from typing import Any, Concatenate, Generic, Literal, ParamSpec, Protocol, TypeVar, Unpack, overload
+from typing import Any, Concatenate, Literal, ParamSpec, Protocol, TypeVar, Unpack, overload
 
 from ._client.blocking import BlockingClient
 from ._client.client import Client
-from ._client.declarations import Declaration, check_body
-from ._client.functions import KeyFunction, StartOptions, check_key
+from ._client.functions import Startable, check_body, check_key
 from ._client.handle import Handle
 from ._client.limits import Limits
 from ._client.lists import Page, RunInfo, Selection, Status
@@ -21,6 +20,7 @@ from ._client.schedule_handle import ScheduleHandle, set_schedule
 from ._client.starts import pack_input, start
 from ._errors import UsageError
 from ._replay.context import Context
+from ._replay.definitions import KeyFunction, StartOptions
 from ._replay.loop import RunLoop
 from ._replay.options import check_choice
 from ._wire.attributes import Attributes
@@ -45,7 +45,7 @@ def _target(client: Client) -> object:
     return client.settings.namespace, frozenset(client.settings.addresses)
 
 
-class Function(Declaration, Generic[P, R_co]):
+class Function(Startable[P, R_co]):
     """A durable function, as `App.function` returns it."""
 
     _app: "App"
@@ -127,7 +127,7 @@ class App:
             raise ValueError("an app needs the name of a queue, and a lease from 1 to 120 s")
         check_choice(on_max_attempts)
         self.queue, self._build, self._lease = queue, build, seconds(lease)
-        self._on_max_attempts = on_max_attempts or "pause"
+        self._on_max_attempts: str = on_max_attempts or "pause"
         self._is_strict = strict
         self._functions: dict[str, Function[..., Any]] = {}
         self._objects: dict[str, ObjectClass[Any]] = {}
@@ -170,6 +170,7 @@ class App:
         if schedule is not None:
             function._parameters.signature.bind()
         if limit or limit_per_key:
+            function._has_limit = True
             self._check_unserved(f"the limit of {name}")
         self._limits.add(name, "", limit=limit, limit_per_key=limit_per_key)
         self._functions[name] = function

@@ -39,8 +39,8 @@ class Pause:
         if (metadata := result.payloads[0].metadata)["encoding"].startswith(b"binary/"):
             metadata[NOTES_KEY] = b"{%b}" % ANSWER_NOTE
         # A `StepResult` is no payload to the codec, so the value passes that within another request.
-        carrier = pb.SignalWorkflowExecutionRequest(namespace=self.client.settings.namespace, workflow_execution=self.execution, input=result)
-        [encoded] = (await self.client.channel.encode(carrier)).input.payloads
+        carrier = pb.SignalWorkflowExecutionRequest(workflow_execution=self.execution, input=result)
+        [encoded] = (await self.client.encoded(carrier)).input.payloads
         try:
             await self._send("complete", pb.StepResult(metadata=encoded.metadata, data=encoded.data))
         except CallError as error:

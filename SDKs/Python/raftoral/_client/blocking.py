@@ -14,7 +14,7 @@ from .._wire.attributes import Attributes
 from .._wire.messages import Duration, seconds
 from .client import Client
 from .descriptions import RunDescription
-from .functions import Target, refuse_method
+from .functions import Startable, Target, refuse_method
 from .handle import Handle
 from .lists import PAGE_RUN_COUNT_MAX, Page, RunInfo, Selection, Status
 from .loops import LoopThread, start_loop
@@ -25,15 +25,8 @@ from .streams import Chunk
 
 P = ParamSpec("P")
 R = TypeVar("R")
-R_co = TypeVar("R_co", covariant=True)
 T = TypeVar("T")
 Connector = Callable[[], contextlib.AbstractAsyncContextManager[Client]]
-
-
-class Startable(Target, Protocol[P, R_co]):
-    """A `Function`, with the types of its parameters and its result."""
-
-    async def start(self, /, *args: P.args, **kwargs: P.kwargs) -> Handle[R_co]: ...
 
 
 class Caller(Protocol):

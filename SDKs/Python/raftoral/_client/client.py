@@ -15,6 +15,7 @@ from .._wire import values
 from .._wire.channel import PASSING_CODES, Channel
 from .._wire.link import RARE_PING_SECONDS
 from .._wire.pool import Method, Request, Response
+from .._wire.readers import offload_readable
 from .._wire.references import OBJECT_BYTE_COUNT_MAX
 from .._wire.settings import Settings
 from .._wire.worker_limits import WorkerLimits
@@ -38,15 +39,10 @@ def _outcomes(request: Message, answer: Any) -> list[Message]:
     return []
 
 
-class _Runs(Protocol):
-    def take_start(self, task: pb.PollWorkflowTaskQueueResponse, sent: float, /) -> asyncio.Future[pb.Payloads | None]: ...
-
-
 class LocalWorker(Protocol):
     """The worker on the same connection, which can take a run's first task from the answer to its start."""
 
-    @property
-    def runs(self) -> _Runs: ...
+    def take_start(self, task: pb.PollWorkflowTaskQueueResponse, sent: float, /) -> asyncio.Future[pb.Payloads | None]: ...
     def takes_start(self, function: Any, /) -> bool: ...
 
 
@@ -157,6 +153,8 @@ class Client:
             return request
         names: dict[str, Any] = {"namespace": self.settings.namespace}
         (whole := type(request)(**names)).MergeFrom(request)
+        if self.settings.store:
+            await offload_readable(self.channel, whole, self.settings.timeout)
         return await self.channel.encode(whole)
 
     async def decoded(self, stored: pb.Payloads) -> pb.Payloads:

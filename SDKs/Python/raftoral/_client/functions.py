@@ -1,76 +1,37 @@
 """What the client needs to know of a function and its app."""
 
 import inspect
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Protocol, TypedDict
+from collections.abc import Callable, Mapping
+from typing import Any, Generic, ParamSpec, Protocol, TypeVar
 
 from .._errors import IdInUse, UsageError
+from .._replay.definitions import AppChoices, Definition, KeyFunction
 from .._wire import schema as pb
-from .._wire import values
-from .._wire.attributes import Attributes
-from .._wire.flow_keys import Key
-from .._wire.messages import Duration
-from .._wire.object_ids import Callee
-from .._wire.rules import LENIENT, STRICT, Rules
 from .._wire.stored.annotations import signature
 from .client import Client
 from .limits import Limits
 from .runs import find_run
 
-KeyFunction = Callable[..., Key]
+P = ParamSpec("P")
+R_co = TypeVar("R_co", covariant=True)
 
 
-class StartOptions(TypedDict, total=False):
-    """See docs/functions/behavior.md for the meaning and the default of each option."""
-
-    id: str
-    reuse: bool
-    delay: Duration
-    timeout: Duration
-    priority: int
-    fairness_key: str
-    signal: tuple[str, object]
-    signal_id: str
-    attributes: Attributes
-
-
-class AppFacts(Protocol):
+class AppFacts(AppChoices, Protocol):
     queue: str
-    _is_strict: bool
     _limits: Limits
 
-    @property
-    def _lease(self) -> float: ...
-    @property
-    def _on_max_attempts(self) -> str: ...
     @property
     def _functions(self) -> Mapping[str, "Target"]: ...
     def _connected(self) -> Client: ...
 
 
-class Target(Protocol):
-    """A function with the options of its next start."""
+class Startable(Definition, Generic[P, R_co]):
+    """A `Function` or a `BoundMethod`, with the types of its parameters and its result."""
 
-    name: str
-    _queue: str
-    _is_remote: bool
-    _body: Callable[..., Any]
-    _options: StartOptions
-    _parameters: values.Parameters
-
-    @property
-    def _app(self) -> AppFacts: ...
-    @property
-    def _callee(self) -> Callee | None: ...
-    @property
-    def _result_hint(self) -> Any: ...
-    def _key_of(self, args: Sequence[object], kwargs: dict[str, Any]) -> str | None: ...
-    def _optional_fields(self, key: str | None) -> dict[str, Any]: ...
-    def _start_fields(self, key: str | None = None) -> dict[str, Any]: ...
+    _app: AppFacts
 
 
-def rules_of(function: Target) -> Rules:
-    return STRICT if function._app._is_strict else LENIENT
+Target = Startable[..., Any]
 
 
 def is_own(function: Target) -> bool:
@@ -84,6 +45,12 @@ def is_own(function: Target) -> bool:
 def refuse_method(function: Target, action: str, remedy: str) -> None:
     if function._callee:
         raise UsageError(f"the calls of {function.name} cannot be {action}: {remedy}")
+
+
+def check_body(name: str, body: Callable[..., Any]) -> None:
+    takes_context = any(one.kind < one.KEYWORD_ONLY for one in signature(body).parameters.values())
+    if not inspect.iscoroutinefunction(body) or not takes_context:
+        raise UsageError(f"write `async def {name}(ctx, ...)`, and call blocking code with `await ctx.step(...)`")
 
 
 def check_key(function: Target, key: KeyFunction) -> None:

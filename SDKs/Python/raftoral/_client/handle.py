@@ -16,7 +16,7 @@ from .._wire.rules import UNKNOWN
 from .answers import Pause
 from .client import Client
 from .descriptions import RunDescription, describe
-from .functions import Target, check_owner, rules_of
+from .functions import Target, check_owner
 from .lists import Status, info_of, status_of
 from .repeats import check_repetition, other_method
 from .runs import last_event
@@ -54,7 +54,7 @@ class Handle(Generic[R_co]):
 
     def __init__(self, function: Target, id: str, client: Client | None = None, run_id: str = "") -> None:
         self.id, self._function, self._own_client, self._run_id = id, function, client, run_id
-        self._rules = rules_of(function)
+        self._rules = function._rules
         # Gets the result if this process completes the run at once, and else None.
         self._shortcut: asyncio.Future[pb.Payloads | None] | None = None
 
@@ -74,7 +74,7 @@ class Handle(Generic[R_co]):
         shortcut, self._shortcut = self._shortcut, None
         if not shortcut or (packed := await shortcut) is None:
             packed = await self._stored_result()
-        return cast(R_co, self._rules.unpack(packed, self._function._result_hint, f"the result of {self._function.name}"))
+        return cast(R_co, self._rules.unpack(packed, self._function._hint_for(self._rules), f"the result of {self._function.name}"))
 
     async def _stored_result(self) -> pb.Payloads:
         run_id = self._run_id

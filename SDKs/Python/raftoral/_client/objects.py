@@ -6,7 +6,7 @@ from collections.abc import AsyncGenerator, Callable, Coroutine
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypedDict, TypeVar, Unpack, cast, overload
 
 from .._errors import UsageError
-from .._replay.definitions import ClassDefinition
+from .._replay.definitions import ClassDefinition, Definition, StartOptions
 from .._replay.objects.context import ObjectContext
 from .._wire import schema as pb
 from .._wire.attributes import Attributes
@@ -14,8 +14,7 @@ from .._wire.messages import Duration, seconds
 from .._wire.object_ids import NAME_BYTE_COUNT_MAX, Callee, check_text, object_id
 from .._wire.states import StateType
 from .client import Client
-from .declarations import Declaration, check_body
-from .functions import AppFacts, StartOptions
+from .functions import AppFacts, Startable, check_body
 from .handle import Handle
 from .starts import pack_input, start
 
@@ -35,25 +34,7 @@ class MethodOptions(TypedDict, total=False):
     attributes: Attributes
 
 
-class _StrictApp:
-    """An app as its methods see it."""
-
-    _is_strict = True
-    _on_max_attempts = "pause"
-
-    def __init__(self, app: AppFacts) -> None:
-        self.app, self.queue = app, app.queue
-        self._limits, self._functions = app._limits, app._functions
-
-    @property
-    def _lease(self) -> float:
-        return self.app._lease
-
-    def _connected(self) -> Client:
-        return self.app._connected()
-
-
-class BoundMethod(Declaration, Generic[P, R_co]):
+class BoundMethod(Startable[P, R_co]):
     """A method with the key of one object. A function passes it to `Context.child` or `Context.start_child`."""
 
     _callee: Callee
@@ -99,16 +80,16 @@ class BoundMethod(Declaration, Generic[P, R_co]):
 class Method(Generic[P, R_co]):
     """A method of a class of objects, as `ObjectClass.method` returns it."""
 
-    def __init__(self, class_name: str, name: str, declaration: Declaration) -> None:
-        self.name, self._class_name, self._declaration = name, class_name, declaration
-        self.__doc__ = declaration.__doc__
+    def __init__(self, class_name: str, name: str, definition: Definition) -> None:
+        self.name, self._class_name, self._definition = name, class_name, definition
+        self.__doc__ = definition.__doc__
 
     def __repr__(self) -> str:
-        return f"<Method {self._declaration.name}>"
+        return f"<Method {self._definition.name}>"
 
     def of(self, key: str) -> BoundMethod[P, R_co]:
         """Returns the method of the object with this key. Raises `UsageError` unless the key has 1 to 256 bytes."""
-        bound: BoundMethod[P, R_co] = self._declaration._copy_as(BoundMethod)
+        bound: BoundMethod[P, R_co] = self._definition._copy_as(BoundMethod)
         bound.name = self._class_name
         bound._callee = Callee(object_id(self._class_name, key), key, self.name)
         return bound
@@ -139,7 +120,7 @@ class ObjectClass(ClassDefinition, Generic[S]):
         if "/" in name:
             raise UsageError(f"the name of a class of objects is {name!r}: give one without '/'")
         _check_state(name, state)
-        self.name, self._app, self._queue = name, _StrictApp(app), remote_queue or app.queue
+        self.name, self._app, self._queue = name, app, remote_queue or app.queue
         self._state = StateType(name, state, remote_queue is not None)
         self._methods = {}
 
@@ -160,8 +141,8 @@ class ObjectClass(ClassDefinition, Generic[S]):
             raise UsageError(f"another app runs {self.name}: declare its method with remote_method({name!r})")
         if name in self._methods:
             raise UsageError(f"{self.name} has two methods '{name}': give one of them name=")
-        declaration = self._methods[name] = Declaration(self._app, f"{self.name}.{name}", body, self._queue)
-        return Method(self.name, name, declaration)
+        definition = self._methods[name] = Definition(self._app, f"{self.name}.{name}", body, self._queue, is_method=True)
+        return Method(self.name, name, definition)
 
     @overload
     def remote_method(self, name: str, *, type: type[R]) -> Method[..., R]: ...
@@ -170,10 +151,10 @@ class ObjectClass(ClassDefinition, Generic[S]):
     def remote_method(self, name: str, *, type: Any = Any) -> Method[..., Any]:
         """Declares a method whose code this process lacks. `type` is its result type."""
         check_text(name, "the name of a method", NAME_BYTE_COUNT_MAX)
-        declaration = self._stand_in()
-        declaration.name = f"{self.name}.{name}"
-        declaration._remote_hint = type
-        return Method(self.name, name, declaration)
+        definition = self._stand_in()
+        definition.name = f"{self.name}.{name}"
+        definition._remote_hint = type
+        return Method(self.name, name, definition)
 
     async def read(self, key: str) -> S:
         """Returns the last stored state, or that of a new key. It needs no worker, and waits for no call."""
@@ -185,10 +166,10 @@ class ObjectClass(ClassDefinition, Generic[S]):
             for key in page:
                 yield key
 
-    def _stand_in(self) -> Declaration:
-        declaration = Declaration(self._app, self.name, lambda _, *arguments: None, self._queue)
-        declaration._is_remote = True
-        return declaration
+    def _stand_in(self) -> Definition:
+        definition = Definition(self._app, self.name, lambda _, *arguments: None, self._queue, is_method=True)
+        definition._is_remote = True
+        return definition
 
     async def _read(self, client: Client, key: str) -> S:
         return cast(S, self._state.read(await self._fetch(client, key))[0])

@@ -10,7 +10,7 @@ from .._wire import values
 from .._wire.names import FIRST_EVENT_KEY, FIRST_RUN_KEY, ID_IN_USE_REASON, NOTES_KEY
 from .._wire.object_ids import Callee
 from .client import Client
-from .functions import Target, check_owner, rules_of
+from .functions import Target, check_owner
 from .runs import find_event, find_run
 
 ID_REMEDY = "choose another id, such as one that begins with the function's name"
@@ -28,7 +28,7 @@ def _are_equal(function: Target, one: pb.Payload, other: pb.Payload) -> bool:
         return one == other
     if None in (classes := [_classes(one), _classes(other)]):
         return bool(values.take(one) == values.take(other))
-    return classes[0] == classes[1] and bool(rules_of(function).take(one, Any, _WHAT) == rules_of(function).take(other, Any, _WHAT))
+    return classes[0] == classes[1] and bool(function._rules.take(one, Any, _WHAT) == function._rules.take(other, Any, _WHAT))
 
 
 def _are_equal_lists(function: Target, first: pb.Payloads, given: pb.Payloads) -> bool:
@@ -38,7 +38,7 @@ def _are_equal_lists(function: Target, first: pb.Payloads, given: pb.Payloads) -
 def _arguments(function: Target, packed: pb.Payloads) -> dict[str, Any]:
     """The arguments as the function gets them."""
     own = pb.Payloads(payloads=packed.payloads[1:]) if function._callee else packed
-    args, kwargs = rules_of(function).unpack_call(function._parameters, own, _WHAT)
+    args, kwargs = function._rules.unpack_call(function._parameters, own, _WHAT)
     (bound := function._parameters.signature.bind(*args, **kwargs)).apply_defaults()
     return bound.arguments
 

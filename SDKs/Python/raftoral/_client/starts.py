@@ -14,7 +14,7 @@ from .._wire.messages import duration, random_uuid
 from .._wire.names import ID_IN_USE_REASON, METHOD_HEADER, SEED_HEADER
 from .._wire.object_ids import ID_BYTE_COUNT_MAX, check_text
 from .client import Client
-from .functions import Target, check_owner, is_own, rules_of
+from .functions import Target, check_owner, is_own
 from .handle import Handle, chosen_id
 from .repeats import ID_REMEDY, check_repetition, join
 from .runs import find_run
@@ -34,7 +34,7 @@ def pack_input(function: Target, args: Sequence[object], kwargs: dict[str, Any])
         if "signal" not in options or "id" not in options:
             raise UsageError(f"the option signal_id of {function.name} names one signal to one run: also give the options signal and id")
         check_text(options["signal_id"], "the option signal_id", ID_BYTE_COUNT_MAX)
-    arguments = rules_of(function).sorting.pack_arguments(function._parameters, args, kwargs, f"the input of {function.name}")
+    arguments = function._rules.sorting.pack_arguments(function._parameters, args, kwargs, f"the input of {function.name}")
     return Input(function._callee.input(arguments) if function._callee else arguments, function._key_of(args, kwargs))
 
 
@@ -98,7 +98,7 @@ async def start(client: Client, function: Target, packed: Input) -> Handle[Any]:
     _write_header(client, function, request)
     with Write("the start of", request.workflow_id, CHECK_FIRST if options.get("reuse") else REPEAT_WITH_ID) as write:
         try:
-            encoded = await client.channel.encode(request) if client.settings.codec or client.settings.store else request
+            encoded = await client.encoded(request) if client.settings.codec or client.settings.store else request
             sent = client.channel.loop.time()
             answer = await client.channel.exchange(pb.StartWorkflowExecution, encoded)
         except CallError as error:
@@ -110,7 +110,7 @@ async def start(client: Client, function: Target, packed: Input) -> Handle[Any]:
         write.is_answered = True
         handle: Handle[Any] = Handle(function, request.workflow_id, client, answer.run_id)
         if worker and answer.HasField("eager_workflow_task"):
-            handle._shortcut = worker.runs.take_start(answer.eager_workflow_task, sent)
+            handle._shortcut = worker.take_start(answer.eager_workflow_task, sent)
             # The server fails a call whose state has grown too large in the codec, and only the history shows that.
             if function._callee and client.settings.codec:
                 handle._shortcut = None
@@ -122,7 +122,7 @@ async def start(client: Client, function: Target, packed: Input) -> Handle[Any]:
 async def _start_with_signal(client: Client, function: Target, request: pb.SignalWithStartWorkflowExecutionRequest) -> Handle[Any]:
     options = function._options
     request.signal_name, value = options["signal"]
-    request.signal_input.CopyFrom(rules_of(function).pack_all([value], f"the signal {request.signal_name}"))
+    request.signal_input.CopyFrom(function._rules.pack_all([value], f"the signal {request.signal_name}"))
     _write_header(client, function, request)
     if "signal_id" in options:
         request.request_id = chosen_id(options["signal_id"], request.header, f"the signal {request.signal_name}")

@@ -141,10 +141,14 @@ def child_key(run: Run, function: Definition, args: tuple[Any, ...], kwargs: dic
     return run.flow_key if key is None and not function._is_remote and "fairness_key" not in function._options else key
 
 
-def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: dict[str, Any], is_awaited: bool) -> Child:
+def as_child(run: Run, function: object) -> Definition:
     run.check_access()
-    if not hasattr(function, "_callee"):
+    if not isinstance(function, Definition):
         run.refuse(f"{function!r:.80} cannot be a child: give a durable function, or a method with its key, as in add.of(key)")
+    return function
+
+
+def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: dict[str, Any], is_awaited: bool) -> Child:
     if function._callee:
         current_task(run).drop_undos()
         return prepare_call(run, function, args, kwargs, is_awaited)()

@@ -19,7 +19,7 @@ from .._wire.messages import Duration, command, seconds
 from .._wire.rules import digest
 from . import results
 from .blocks import Saga
-from .calls import Calls, begin_child, must_be_awaited
+from .calls import Calls, as_child, begin_child, must_be_awaited
 from .definitions import ClassDefinition, Readable, TypedDefinition
 from .groups import await_cancellation
 from .held_lines import holdable
@@ -174,21 +174,20 @@ class Context(Calls):
         result, and the next wait raises `CancelledError`.
         """
         run = self._run
-        run.check_access()
+        definition = as_child(run, function)
         # Format 1 has started its child even if the hint could not be read.
-        if run.rules.stalls_on_mistakes and hasattr(function, "_hint_for"):
-            run.convert(function._hint_for, run.rules)
+        if run.rules.stalls_on_mistakes:
+            run.convert(definition._hint_for, run.rules)
         await await_cancellation(run)
-        result = await (child := begin_child(run, function, args, kwargs, True))
-        hint = function._hint_for(run.rules)
-        return cast(R, results.read(run, child.id, result, hint, function.name, function._is_remote))
+        result = await (child := begin_child(run, definition, args, kwargs, True))
+        return cast(R, results.read(run, child.id, result, definition._hint_for(run.rules), definition))
 
     @must_be_awaited
     async def start_child(self, function: TypedDefinition[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> str:
         """Starts a run that outlives this one, and returns its id."""
-        self._run.check_access()
+        definition = as_child(self._run, function)
         await await_cancellation(self._run)
-        await (child := begin_child(self._run, function, args, kwargs, False))
+        await (child := begin_child(self._run, definition, args, kwargs, False))
         return child.workflow_id
 
     async def read(self, objects: Readable[R], key: str, /) -> R:
@@ -211,7 +210,7 @@ class Context(Calls):
         await await_cancellation(run)
         plan = plan_map(run, function, items, limit)
         current_task(run).drop_undos()
-        (batches := Batches(run, plan, run.convert(function._hint_for, run.rules))).advance()
+        (batches := Batches(run, plan)).advance()
         await batches
         return batches.results
 

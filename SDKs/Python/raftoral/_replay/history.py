@@ -6,15 +6,15 @@ A live run takes the same path as a replay, so races have the same winner.
 import contextlib
 import threading
 from collections.abc import Sequence
-from typing import Any, cast
+from typing import Any
 
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.names import MAP_NAME, PIN_MARKER, SEEN_MARKER, UNFIT_MARKER, WAIT_MARKER, WAKE_SIGNAL
 from .._wire.rules import LENIENT, STRICT, recorded_rules
-from .definitions import ClassDefinition, Definition
+from .definitions import ClassDefinition
 from .events import HANDLERS, mismatch
-from .maps.batch import BatchFunction
+from .maps.batch import BATCH_FUNCTION
 from .objects.holder import Holder
 from .operations import Timer, recorded_id
 from .order import Order
@@ -110,13 +110,13 @@ def seen_marker(run: Run, held_count: int) -> pb.Command | None:
 def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -> "_Audit | None":
     """The code runs before the events that record its rules, its markers and the ids of its steps."""
     name = events[0].workflow_execution_started_event_attributes.workflow_type.name
-    found = cast(Definition, BatchFunction()) if name == MAP_NAME else run.host.function(name)
+    found = BATCH_FUNCTION if name == MAP_NAME else run.host.function(name)
     if isinstance(found, ClassDefinition):
         run.holder = Holder(run.workflow_id, found, events, kinds.count(_COMPLETED))
         found = run.holder.method
     run.function = found
     if _COMPLETED not in kinds:
-        run.rules = STRICT if run.function._app._is_strict else LENIENT
+        run.rules = STRICT if run.function._is_strict else LENIENT
         return None
     run.rules = recorded_rules(events[kinds.index(_COMPLETED)].workflow_task_completed_event_attributes.sdk_metadata.lang_used_flags)
     run.order = Order() if run.rules.compares_arguments else None

@@ -94,7 +94,7 @@ class Activity(Operation):
 
     @property
     def pauses(self) -> bool:
-        return (self.options.on_max_attempts or self.run.function._app._on_max_attempts) != "fail"
+        return self.options.on_max_attempts == "pause" if self.options.on_max_attempts else self.run.function._pauses
 
     def scheduling(self, fields: bytes, lease: float, is_timed_by_worker: bool = False) -> bytes:
         """Its command with these further attributes, as an encoded field of a completion."""

@@ -12,6 +12,7 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.names import NOTES_KEY
 from .._wire.rules import Rules
+from .definitions import Definition
 from .state import RunState
 
 
@@ -46,12 +47,12 @@ def _catchable(error: Exception, result: pb.Payloads, hint: Any) -> Exception | 
     return error if isinstance(error, Unfit) else None
 
 
-def read(run: RunState, operation_id: str, result: pb.Payloads, hint: Any, child: str = "", is_remote: bool = False) -> Any:
-    """`child` is the name of a child's function. A remote one does not know the hint, so its first reader judges it."""
+def read(run: RunState, operation_id: str, result: pb.Payloads, hint: Any, child: Definition | None = None) -> Any:
+    """A remote child does not know the hint, so its first reader judges it."""
     pinned = run.pinned(_pin_key(operation_id)) if run.pins else None
     try:
         if child:
-            value = run.rules.unpack(result, hint, f"the result of {child}", run, operation_id)
+            value = run.rules.unpack(result, hint, f"the result of {child.name}", run, operation_id)
         else:
             value = run.rules.step_result(operation_id, result, hint, run)
         if pinned is None:
@@ -59,7 +60,7 @@ def read(run: RunState, operation_id: str, result: pb.Payloads, hint: Any, child
     except Exception as error:
         if not run.rules.stalls_on_mistakes:
             raise
-        is_new = run.rules.raises_unfit_results and not run.is_replaying and (is_remote or _never_fitted(result))
+        is_new = run.rules.raises_unfit_results and not run.is_replaying and (child and child._is_remote or _never_fitted(result))
         if pinned is None and not is_new or (caught := _catchable(error, result, hint)) is None:
             run.stall(error)
         if pinned is None:

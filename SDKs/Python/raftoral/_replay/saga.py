@@ -115,10 +115,10 @@ class SagaState:
         self.compensations.append(compensation)
         task.undos.append(compensation)
 
-    def register_call(self, method: Definition, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+    def register_call(self, method: object, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         """The work is done, so a saga that is already failing takes it, too."""
         run = self.run
-        if not getattr(method, "_callee", None):
+        if not (isinstance(method, Definition) and method._callee):
             run.refuse("undo_call takes the method of an object with its key, as in saga.undo_call(add.of(key), 5)")
         if self not in current_task(run).current_scopes() or self not in run.sagas:
             run.refuse("undo_call works only within the block of its saga: await the call and register its compensation there")

@@ -16,7 +16,6 @@ from .link import UNSENT, Link, Peers
 from .names import BACKLOG_REASON, SWITCH_REASON
 from .pace import POLL_METHODS, SLOW_SECONDS, UNPACED_METHODS, Pace
 from .pool import Method, Request, Response
-from .readers import offload_readable
 from .references import REFERENCE_ENCODING
 from .settings import Settings
 from .statuses import reason_in, refuses_size
@@ -315,12 +314,6 @@ class Channel:
             raise
 
     async def encode(self, message: M) -> M:
-        """Applies the store and the codec."""
-        if self.settings.store:
-            await offload_readable(self, message, self.settings.timeout)
-        return await self.encode_inline(message)
-
-    async def encode_inline(self, message: M) -> M:
         if self.settings.codec:
             await convert(message, self.settings.codec.encode)
         return message

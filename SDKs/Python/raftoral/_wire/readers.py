@@ -5,19 +5,18 @@ stall, so the writer asks which SDK has begun the run.
 """
 
 import asyncio
-from typing import Literal, Protocol
+from typing import Literal
 
 from google.protobuf.message import Message
 
 from .._errors import CallError, UsageError
 from . import schema as pb
 from . import values
+from .channel import Channel
 from .codec import payloads_of
 from .formats import REFERENCES_HEADER, has_format_header
 from .names import SDK_PREFIX, STREAM_SIGNAL
-from .pool import Method, Request, Response
-from .settings import Settings
-from .transfers import Transferred, Transfers
+from .transfers import Transferred
 
 # A page of this size usually has the first workflow task.
 _FIRST_EVENT_COUNT = 8
@@ -28,13 +27,6 @@ _REFUSALS = {
     "undecided": "has not begun, so a worker of another SDK may get it: start a worker, and send the value again",
     "hidden": "may have begun with another SDK: give this process a role that can read its history",
 }
-
-
-class _Channel(Protocol):
-    settings: Settings
-    transfers: Transfers
-
-    async def exchange(self, method: Method[Request, Response], request: Request, /) -> Response: ...
 
 
 def _deliveries(message: Message, parent: pb.WorkflowExecution | None) -> list[tuple[pb.WorkflowExecution, Message]]:
@@ -54,7 +46,7 @@ def _deliveries(message: Message, parent: pb.WorkflowExecution | None) -> list[t
     return found
 
 
-async def _by_history(channel: _Channel, run: pb.WorkflowExecution) -> _Reader:
+async def _by_history(channel: Channel, run: pb.WorkflowExecution) -> _Reader:
     request = pb.GetWorkflowExecutionHistoryRequest(namespace=channel.settings.namespace, execution=run, maximum_page_size=_FIRST_EVENT_COUNT)
     while True:
         page = await channel.exchange(pb.GetWorkflowExecutionHistory, request)
@@ -69,7 +61,7 @@ async def _by_history(channel: _Channel, run: pb.WorkflowExecution) -> _Reader:
         request.next_page_token = page.next_page_token
 
 
-async def _reader(channel: _Channel, run: pb.WorkflowExecution) -> _Reader:
+async def _reader(channel: Channel, run: pb.WorkflowExecution) -> _Reader:
     try:
         # A run that is named by its run id counts after its end, too, because a repair can continue it.
         if not run.run_id:
@@ -88,7 +80,7 @@ async def _reader(channel: _Channel, run: pb.WorkflowExecution) -> _Reader:
 
 
 async def offload_readable(
-    channel: _Channel,
+    channel: Channel,
     message: Message,
     patience: float,
     done: Transferred | None = None,

@@ -1,6 +1,5 @@
 """The heartbeats of one attempt. One that gets no answer is sent again through the next node, and any answer counts."""
 
-import abc
 from collections.abc import Callable
 
 from .._errors import CallError
@@ -13,7 +12,7 @@ _ANSWER_SECONDS_MIN = 0.5
 _TICK_SECONDS_MAX = 0.2
 
 
-class Heartbeats(abc.ABC):
+class Heartbeats:
     # The server has said that it no longer knows the attempt.
     is_void = False
     # When the newest heartbeat was sent, while it is open.
@@ -21,13 +20,13 @@ class Heartbeats(abc.ABC):
     waited = ticked = 0.0
     turn = 0
 
-    def __init__(self, channel: Channel, seconds: float, confirmed: float) -> None:
-        self.channel, self.seconds = channel, seconds
+    def __init__(self, channel: Channel, seconds: float, confirmed: float, request: bytes = b"") -> None:
+        self.channel, self.seconds, self.request = channel, seconds, request
         # The lease has begun no earlier than `confirmed`. `answered` also counts the heartbeats that found it void.
         self.confirmed = self.answered = confirmed
 
-    @abc.abstractmethod
-    def heartbeat(self) -> bytes: ...
+    def heartbeat(self) -> bytes:
+        return self.request
 
     def renew_if_due(self, now: float, share: float = 1 / 3, then: Callable[[], None] = lambda: None) -> None:
         """Calls `then` when the heartbeat has ended."""

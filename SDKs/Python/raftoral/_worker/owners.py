@@ -1,41 +1,26 @@
 """What workflow tasks need of the worker that owns them."""
 
 import asyncio
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine
 from typing import Any, Protocol
 
-from .._client.client import Client
 from .._replay.definitions import Host
-from .._replay.operations import Step
 from .._replay.run import Run
 from .._wire import schema as pb
 from .._wire.channel import Channel
 from .cache import Cache
 from .large_values import LargeValues
 from .points import Points
+from .polls import Poller
 from .stalls import Stalls
+from .steps import Steps
 
 
-class _Steps(Protocol):
-    def eager_slot_count(self) -> int: ...
-    def reserve(self, step: Step, /) -> bool: ...
-    def release(self, steps: Iterable[Step], /) -> None: ...
-    def take(self, task: pb.PollActivityTaskQueueResponse, sent: float, step: Step | None, /) -> None: ...
-    def withdraw(self, tickets: set[bytes], /) -> None: ...
-
-
-class RunWorker(Host, Protocol):
-    client: Client
+class RunWorker(Host, Poller, Protocol):
     channel: Channel
     loop: asyncio.AbstractEventLoop
-    is_stopping: bool
-    sender: dict[str, Any]
-    version: dict[str, Any]
     sticky_queue: dict[str, Any]
-
-    @property
-    def steps(self) -> _Steps: ...
-    def report(self, workflow_id: str, error: BaseException) -> None: ...
+    steps: Steps
 
 
 class TaskOwner(Protocol):

@@ -18,7 +18,7 @@ Task = TypeVar("Task", bound=pb.PollActivityTaskQueueResponse | pb.PollWorkflowT
 
 
 class Poller(Protocol):
-    """What polls need of their worker."""
+    """What polls and attempts need of their worker."""
 
     client: Client
     key: str
@@ -28,6 +28,9 @@ class Poller(Protocol):
     sender: dict[str, Any]
     version: dict[str, Any]
     is_stopping: bool
+    finds_mistakes: bool
+
+    def report(self, workflow_id: str, error: BaseException) -> None: ...
 
 
 class Polls(Generic[Task]):

@@ -16,22 +16,13 @@ SILENT_LEASE_COUNT_MAX = 6
 _TICK_SECONDS = 0.1
 
 
-class _Lease(Heartbeats):
-    def __init__(self, channel: Channel, request: bytes, seconds: float, confirmed: float) -> None:
-        super().__init__(channel, seconds, confirmed)
-        self.request = request
-
-    def heartbeat(self) -> bytes:
-        return self.request
-
-
 class _Renewer:
     def __init__(self, addresses: list[str], options: dict[str, str], ping_seconds: float, lease_seconds: float) -> None:
         self.channel = Channel(Settings(addresses, options))
         self.channel.peers.ping_seconds = ping_seconds
         self.patience = SILENT_LEASE_COUNT_MAX * lease_seconds
         self.heard = self.channel.loop.time()
-        self.leases: dict[int, _Lease] = {}
+        self.leases: dict[int, Heartbeats] = {}
 
     def read(self) -> None:
         try:
@@ -46,7 +37,7 @@ class _Renewer:
             case ["pulse", token]:
                 self.channel.peers.token = self.channel.settings.token = token
             case ["keep", key, heartbeat, seconds, offset]:
-                self.leases[key] = _Lease(self.channel, bytes.fromhex(heartbeat), seconds, self.heard + offset)
+                self.leases[key] = Heartbeats(self.channel, seconds, self.heard + offset, bytes.fromhex(heartbeat))
             case ["drop", key]:
                 self.leases.pop(key, None)
             case ["clear"]:

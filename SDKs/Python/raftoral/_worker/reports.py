@@ -132,7 +132,7 @@ async def _encode(lease: Lease, step: Step, report: Report) -> None:
             if not client.settings.codec:
                 return
             # A codec that fails may have changed its arguments.
-            encoded = await client.channel.encode_inline(type(report).FromString(report.SerializeToString()))
+            encoded = await client.channel.encode(type(report).FromString(report.SerializeToString()))
         except Exception as error:
             if wait is None or isinstance(error, UsageError):
                 raise

@@ -5,7 +5,6 @@ An attempt comes by a poll, or with the answer to the workflow task that has sch
 
 import functools
 from collections.abc import Callable, Iterable, Sequence
-from typing import Protocol
 
 from .._client.client import Client
 from .._replay.operations import Step
@@ -30,15 +29,9 @@ FindStep = Callable[[Task, Callable[[Step | BaseException], None]], None]
 Finish = Callable[[Execution, Completed], None]
 
 
-class _Worker(Poller, Protocol):
-    finds_mistakes: bool
-
-    def report(self, workflow_id: str, error: BaseException) -> None: ...
-
-
 class Steps:
     def __init__(
-        self, worker: _Worker, find_step: FindStep, finish: Finish, slot_count: int, thread_count: int | None, middleware: Sequence[Middleware]
+        self, worker: Poller, find_step: FindStep, finish: Finish, slot_count: int, thread_count: int | None, middleware: Sequence[Middleware]
     ) -> None:
         self.worker, self.find_step, self.finish = worker, find_step, finish
         self.report, self.finds_mistakes = worker.report, worker.finds_mistakes

@@ -8,8 +8,7 @@ from datetime import timedelta
 from typing import Any, Protocol
 
 from .._client.client import Client
-from .._client.functions import Target
-from .._client.limits import Limits
+from .._client.functions import AppFacts, Target
 from .._client.loops import are_threads_greenlets
 from .._client.schedules import Declarations
 from .._errors import UsageError, log
@@ -51,16 +50,11 @@ class ServeOptions(ConnectOptions, total=False):
     middleware: Sequence[Middleware]
 
 
-class _App(Protocol):
-    queue: str
+class _App(AppFacts, Protocol):
     _build: str | None
-    _lease: float
-    _limits: Limits
     _step_queues: list[str]
     _schedules: dict[str, str | timedelta]
 
-    @property
-    def _functions(self) -> Mapping[str, Target]: ...
     @property
     def _objects(self) -> Mapping[str, ClassDefinition]: ...
     @property
@@ -121,6 +115,7 @@ class Worker:
             }
         self.finds_mistakes = client.limits.finds_mistakes or not is_deployed
         self.runs = Runs(self, options.get("cache", CACHED_RUN_COUNT), WatchedRun if self.finds_mistakes else Run)
+        self.check_payload, self.take_start = client.check_payload, self.runs.take_start
         self.finishes = Finishes(self.runs)
         sizes = options.get("slots", 1_000), options.get("threads")
         self.steps = Steps(self, self.runs.find_step, self.finishes.deliver, *sizes, options.get("middleware", ()))
@@ -129,9 +124,6 @@ class Worker:
 
     def function(self, name: str) -> Definition | ClassDefinition:
         return self.app._function(name)
-
-    def check_payload(self, message: pb.Payloads, what: str) -> None:
-        self.client.check_payload(message, what)
 
     def takes_start(self, function: Target) -> bool:
         """For one of the app's own functions. With builds, only the server knows which one is current."""

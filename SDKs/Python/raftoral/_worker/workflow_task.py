@@ -148,7 +148,7 @@ class WorkflowTask(Decisions):
 
     async def encode(self, completion: Completion) -> Completion:
         # The server would fail the run for a payload that is too large.
-        for payload in payloads_of(await self.worker.channel.encode_inline(completion), []):
+        for payload in payloads_of(await self.worker.channel.encode(completion), []):
             values.check_size(payload, "an encoded value", self.worker.client.limits.payload_bytes - 16)
         for command in completion.commands if self.entry.run.has_store else ():
             values.check_size(command, "a command", self.worker.client.limits.payload_bytes)

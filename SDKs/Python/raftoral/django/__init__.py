@@ -11,7 +11,6 @@ from django.db import transaction
 
 from .._app import App, Function
 from .._client.blocking import BlockingClient
-from .._client.functions import rules_of
 from .._client.starts import pack_input, start
 from .._wire.settings import ConnectOptions
 from ._settings import options_for
@@ -45,7 +44,7 @@ def start_on_commit(function: Function[P, Any], /, *args: P.args, **kwargs: P.kw
     shared, packed = client(function._app), pack_input(function, args, kwargs)
     function._start_fields(packed.key)
     if signal := function._options.get("signal"):
-        rules_of(function).pack_all([signal[1]], f"the signal {signal[0]}")
+        function._rules.pack_all([signal[1]], f"the signal {signal[0]}")
     chosen = function.options(**copy.deepcopy(function._options)).options(id=run_id)
 
     def begin() -> None:

@@ -1,15 +1,14 @@
 """The function of a batch. It never reads an item or a result, so no change of the app's code affects it."""
 
 import uuid
-from collections.abc import Callable, Mapping
 from types import SimpleNamespace
 from typing import Any
 
 from ..._wire import schema as pb
 from ..._wire import values
 from ..._wire.names import KEYS_HEADER, MAP_NAME
-from ..._wire.rules import Rules
 from ..context import Context
+from ..definitions import Definition
 from ..run import Run
 from .messages import MAP_FORMAT, Start, bundle, fitting_count, item_digest, unbundle
 from .window import Errand, Member, Window
@@ -77,17 +76,5 @@ async def _run_batch(ctx: Context, data: bytes) -> bytes:
         first = end
 
 
-class BatchFunction:
-    """All workers have it, beside the functions of their app."""
-
-    name = MAP_NAME
-    _is_remote = False
-    _parameters = values.Parameters(_run_batch, skipped=1)
-    _app = SimpleNamespace(_is_strict=True)
-
-    def __init__(self) -> None:
-        self._body: Callable[..., Any] = _run_batch
-        self._options: Mapping[str, Any] = {}
-
-    def _hint_for(self, rules: Rules) -> Any:
-        return bytes
+# All workers have it, beside the functions of their app.
+BATCH_FUNCTION = Definition(SimpleNamespace(_is_strict=True, _on_max_attempts="pause"), MAP_NAME, _run_batch, "")

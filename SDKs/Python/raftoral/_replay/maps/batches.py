@@ -51,9 +51,9 @@ class Batches(Window):
     # Of the results of one batch.
     largest_byte_count = 0
 
-    def __init__(self, run: Run, plan: Plan, hint: Any) -> None:
+    def __init__(self, run: Run, plan: Plan) -> None:
         super().__init__(run, plan.id)
-        self.plan, self.hint, self.variables = plan, hint, contextvars.copy_context()
+        self.plan, self.hint, self.variables = plan, run.convert(plan.function._hint_for, run.rules), contextvars.copy_context()
         self.size: int = plan.record["size"]
         self.results: list[Any] = [None] * len(plan.entries)
         # A heap of the ranges of items that no batch has.

@@ -39,6 +39,7 @@ RESULT_BYTE_COUNT_MAX = 4 << 20
 @dataclasses.dataclass
 class Plan:
     id: str
+    function: Definition
     # The starts of the items, encoded: what all share, and what each adds.
     template: bytes
     entries: list[bytes]
@@ -48,8 +49,6 @@ class Plan:
 
 
 def _check(run: Run, function: Definition, items: object, limit: object) -> None:
-    if not hasattr(function, "_start_fields"):
-        run.refuse("ctx.map runs a durable function for each item: declare one with @app.function, and call ctx.step there")
     if function._callee:
         run.refuse("ctx.map cannot run a method: map a function that calls it with ctx.child")
     if unfit := function._options.keys() & {"id", "reuse", "delay", "signal", "signal_id"}:
@@ -57,8 +56,7 @@ def _check(run: Run, function: Definition, items: object, limit: object) -> None
     if type(limit) is not int or not 1 <= limit <= LIMIT_MAX:
         run.refuse(f"the limit of a map is {limit!r}, and must be a whole number from 1 to {LIMIT_MAX}")
     # A server lends a parent's slot only to its own child. The items are those of a batch.
-    is_recursive = function.name == run.function.name and not run.is_replaying
-    if is_recursive and any(setting.function == function.name for setting in function._app._limits.settings):
+    if function.name == run.function.name and run.function._has_limit and not run.is_replaying:
         run.refuse(f"{function.name} has a limit, so its items could wait for its own slot: map another function, or use ctx.child")
     # Another SDK does not hold its results back.
     remote_limit_max = max(int(_REMOTE_SHARE_MAX * run.limits.history_bytes / run.limits.payload_bytes), 1)
@@ -71,7 +69,9 @@ def _check(run: Run, function: Definition, items: object, limit: object) -> None
         run.refuse("a set has another order in each process: give ctx.map sorted(items)")
 
 
-def plan_map(run: Run, function: Definition, items: Iterable[object], limit: int) -> Plan:
+def plan_map(run: Run, function: object, items: Iterable[object], limit: int) -> Plan:
+    if not isinstance(function, Definition):
+        run.refuse("ctx.map runs a durable function for each item: declare one with @app.function, and call ctx.step there")
     _check(run, function, items, limit)
     listed = list(itertools.islice(items, ITEM_COUNT_MAX + 1))
     if len(listed) > ITEM_COUNT_MAX:
@@ -81,7 +81,7 @@ def plan_map(run: Run, function: Definition, items: Iterable[object], limit: int
         workflow_id=f"{name}-{run.key(map_id)}", header=run.header_for(map_id, not function._is_remote),
         workflow_task_timeout=duration(function._app._lease), **function._start_fields(),
     )  # fmt: skip
-    plan = Plan(map_id, template.SerializeToString(), [], [], {})
+    plan = Plan(map_id, function, template.SerializeToString(), [], [], {})
     # A reset can change a run's format, but must not change its keys.
     rules = run.rules if run.rules.has_notes else LENIENT
     occurrences, whole = run.maps.occurrences, hashlib.sha256()

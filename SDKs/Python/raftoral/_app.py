@@ -331,8 +331,6 @@ class App:
         raise UsageError(f"the app '{self.queue}' is not connected: do this within `async with app.serve()` or `app.connect()`")
 
     def _function(self, name: str) -> Function[..., Any] | ObjectClass[Any]:
-        if name not in self._functions:
-            if name in self._objects:
-                return self._objects[name]
+        if not (found := self._functions.get(name) or self._objects.get(name)):
             raise UsageError(f"the app '{self.queue}' has no function '{name}': all workers of a queue need the same functions")
-        return self._functions[name]
+        return found

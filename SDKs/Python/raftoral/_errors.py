@@ -142,6 +142,17 @@ class CallError(Exception):
         return f"{self.code}: {self.message}"
 
 
+class ignoring:
+    """Like `contextlib.suppress`, for a `CallError` with one of these codes."""
+
+    def __init__(self, *codes: str) -> None:
+        self.codes = codes
+
+    def __enter__(self) -> None: ...
+    def __exit__(self, _: object, error: BaseException | None, __: object) -> bool:
+        return isinstance(error, CallError) and error.code in self.codes
+
+
 def business_failure(error: BaseException) -> Failed | None:
     """The failure that an exception stands for, or None for a bug. A `TaskGroup` wraps those of its tasks."""
     if isinstance(error, BaseExceptionGroup):

@@ -14,22 +14,19 @@ import os
 import re
 import shutil
 from collections.abc import AsyncIterator, Callable, Mapping
-from pathlib import Path
 from typing import Any, Self, Unpack
 
 from ._app import App
 from ._client.blocking import BlockingClient
 from ._client.loops import LoopThread
 from ._errors import UsageError
-from ._testing.histories import replay_file
+from ._testing.histories import replay
 from ._testing.namespaces import own_namespace
 from ._testing.redirects import Redirect
 from ._testing.server import program
 from ._testing.strict import StrictClient
-from ._wire.codec import Codec
 from ._wire.messages import Duration
 from ._wire.settings import Settings, check_names
-from ._wire.stores import Location
 from ._worker.worker import ServeOptions
 
 __all__ = ["BlockingEnvironment", "Environment", "replay", "serve", "serve_blocking"]
@@ -132,11 +129,3 @@ def serve_blocking(
     # Gevent can start the server only from its main thread.
     environment._start_loop = LoopThread
     return environment
-
-
-def replay(app: App, path: str | Path, *, codec: Codec | None = None, store: Location | None = None) -> int:
-    """Replays the app's runs from a `raftoral export` file against the current code, and returns their count.
-
-    It runs no step and needs no server. Raises the error of the first run that does not fit.
-    """
-    return replay_file(app, Path(path), codec, store)

@@ -247,7 +247,7 @@ def test_the_data_has_aliases_and_its_digest_is_that_of_format_1():
     old, new = (one.pack_arguments(parameters, args, {}, "it") for one in (FORMAT_1, LENIENT))
     assert [json.loads(one.data) for one in new.payloads] == [{"amountCents": 5, "amount_cents": 5}, {"fullName": "a"}]
     assert [values.take(payload, type(one)) for payload, one in zip(new.payloads, args, strict=True)] == args
-    assert rules.has_notes(new) and not rules.has_notes(old)
+    assert names.NOTES_KEY in new.payloads[0].metadata and names.NOTES_KEY not in old.payloads[0].metadata
     assert rules.digest(parameters, args, {}, old) == rules.digest(parameters, args, {}, new)
 
 

@@ -7,7 +7,6 @@ from .._wire import schema as pb
 from .._wire.names import NOTES_KEY
 from .._wire.values import ANSWER_NOTE
 from .client import Client
-from .runs import stored_events
 from .writes import REPEAT, Write
 
 _PAUSE = re.compile(r"(paused|doubt):([\w-]{1,64}):(\d{1,15}):(.+)", re.ASCII | re.DOTALL)
@@ -58,7 +57,7 @@ class Pause:
 
     async def _stored_result(self) -> pb.Payloads | None:
         scheduled_id = None
-        async for event in stored_events(self.client, self.execution):
+        async for event in self.client.channel.stored_events(self.execution):
             if event.activity_task_scheduled_event_attributes.activity_id == self.step_id:
                 scheduled_id = event.event_id
             elif (end := event.activity_task_completed_event_attributes).scheduled_event_id == scheduled_id:

@@ -1,15 +1,14 @@
 """A run's steps, and why it waits."""
 
 import dataclasses
-from typing import Literal
+from typing import Any, Literal
 
-from .._errors import CallError, StepFailed
+from .._errors import CallError, StepFailed, ignoring
 from .._wire import schema as pb
 from .._wire.failures import error_of
 from .answers import pause_of
 from .client import Client
 from .lists import RunInfo, info_of
-from .runs import stored_events
 
 StepStatus = Literal["waiting", "running", "paused", "in doubt", "completed", "failed", "cancelled", "abandoned"]
 _ENDINGS: dict[str, StepStatus] = {
@@ -79,7 +78,7 @@ def _error(failure: pb.Failure) -> str | None:
 
 async def _recorded_steps(client: Client, execution: pb.WorkflowExecution, unended: StepStatus) -> list[StepInfo]:
     steps: dict[int, StepInfo] = {}
-    async for event in stored_events(client, execution):
+    async for event in client.channel.stored_events(execution):
         if event.event_type == pb.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED:
             new = event.activity_task_scheduled_event_attributes
             steps[event.event_id] = StepInfo(id=new.activity_id, name=new.activity_type.name, status=unended, attempt=1, error=None, pause=None)
@@ -132,12 +131,9 @@ async def _paused_steps(client: Client, execution: pb.WorkflowExecution) -> dict
 
 
 async def _wait(client: Client, run_id: str) -> WaitInfo | None:
-    try:
+    waits: Any = ()
+    with ignoring("UNIMPLEMENTED"):
         waits = (await client.call(pb.GetWaits, pb.GetWaitsRequest(run_ids=[run_id]))).waits
-    except CallError as error:
-        if error.code != "UNIMPLEMENTED":
-            raise
-        return None
     if not waits:
         return None
     wait = waits[0]

@@ -1,8 +1,7 @@
 """Finds runs, and follows them through continue-as-new, resets and repairs."""
 
-from collections.abc import AsyncIterator
 
-from .._errors import CallError
+from .._errors import ignoring
 from .._wire import schema as pb
 from .client import Client
 
@@ -11,12 +10,9 @@ _UNREADABLE_CODES = "NOT_FOUND", "PERMISSION_DENIED"
 
 async def find_run(client: Client, workflow_id: str, run_id: str = "") -> pb.WorkflowExecutionInfo | None:
     """Returns None if there is none, or if the caller may start runs but not read them."""
-    try:
+    with ignoring(*_UNREADABLE_CODES):
         return (await client.describe(workflow_id, run_id)).workflow_execution_info
-    except CallError as error:
-        if error.code not in _UNREADABLE_CODES:
-            raise
-        return None
+    return None
 
 
 def next_run_id(last: pb.HistoryEvent) -> str:
@@ -42,25 +38,10 @@ async def last_event(client: Client, workflow_id: str, run_id: str) -> pb.Histor
             return events[-1]
 
 
-async def stored_events(client: Client, execution: pb.WorkflowExecution, page_size: int = 0) -> AsyncIterator[pb.HistoryEvent]:
-    """The history so far. Its values stay encoded, so the reader needs no codec, and fetches no large values."""
-    request = pb.GetWorkflowExecutionHistoryRequest(namespace=client.settings.namespace, execution=execution, maximum_page_size=page_size)
-    while True:
-        page = await client.channel.exchange(pb.GetWorkflowExecutionHistory, request)
-        for event in page.history.events:
-            yield event
-        if not page.next_page_token:
-            return
-        request.next_page_token = page.next_page_token
-
-
 async def find_event(client: Client, workflow_id: str, run_id: str, event_id: int) -> pb.HistoryEvent | None:
     """Like `find_run`, for one of `stored_events`."""
-    try:
-        async for event in stored_events(client, pb.WorkflowExecution(workflow_id=workflow_id, run_id=run_id), event_id):
+    with ignoring(*_UNREADABLE_CODES):
+        async for event in client.channel.stored_events(pb.WorkflowExecution(workflow_id=workflow_id, run_id=run_id), event_id):
             if event.event_id == event_id:
                 return event
-    except CallError as error:
-        if error.code not in _UNREADABLE_CODES:
-            raise
     return None

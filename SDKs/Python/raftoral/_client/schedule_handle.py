@@ -5,7 +5,7 @@ import uuid
 from datetime import timedelta
 from typing import Any
 
-from .._errors import CallError, UsageError
+from .._errors import CallError, UsageError, ignoring
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.formats import REFERENCES_HEADER
@@ -72,12 +72,9 @@ async def set_schedule(client: Client, function: Target, id: str, when: str | ti
 
 async def _store(client: Client, function: Target, id: str, schedule: dict[str, object]) -> None:
     fields: dict[str, Any] = {"schedule_id": id, "identity": client.identity, "request_id": str(uuid.uuid4())}
-    try:
+    known = None
+    with ignoring("NOT_FOUND"):
         known = await _describe(client, function, id)
-    except CallError as error:
-        if error.code != "NOT_FOUND":
-            raise
-        known = None
     if known is None:
         await client.call(pb.CreateSchedule, pb.CreateScheduleRequest(schedule=schedule, **fields))
     else:
@@ -109,13 +106,10 @@ class ScheduleHandle:
 
     async def delete(self) -> None:
         """Removes the schedule, if it exists. Its runs continue."""
-        try:
+        with ignoring("NOT_FOUND"):
             client = await self._checked_client()
             with Write("the deletion of", self.id, REPEAT, "schedule"):
                 await client.call(pb.DeleteSchedule, pb.DeleteScheduleRequest(schedule_id=self.id, identity=client.identity))
-        except CallError as error:
-            if error.code != "NOT_FOUND":
-                raise
 
     async def _checked_client(self) -> Client:
         client = client_of(self._function, self._own_client, "schedule", self.id)

@@ -2,6 +2,7 @@
 
 import functools
 import os
+import uuid
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
@@ -10,7 +11,7 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import TRACE_HEADER
 from .._wire.formats import FORMAT_HEADER
-from .._wire.messages import duration, random_uuid
+from .._wire.messages import duration
 from .._wire.names import ID_IN_USE_REASON, METHOD_HEADER, SEED_HEADER
 from .._wire.object_ids import ID_BYTE_COUNT_MAX, check_text
 from .client import Client
@@ -74,7 +75,7 @@ def _request(client: Client, function: Target, packed: Input) -> _Request:
     if "id" in options:
         workflow_id = options["id"]
     else:
-        workflow_id = f"{function._callee.object_id}/{random_uuid()}" if function._callee else f"{function.name}-{random_uuid()}"
+        workflow_id = f"{function._callee.object_id}/{uuid.uuid4()}" if function._callee else f"{function.name}-{uuid.uuid4()}"
     request = kind(workflow_id=workflow_id, request_id=os.urandom(16).hex(), input=packed.arguments, **fields)
     names = client.settings.namespace, client.identity, function.name, function._queue
     request.MergeFromString(_constant_fields(kind, *names, function._app._lease, bool(options.get("reuse"))))

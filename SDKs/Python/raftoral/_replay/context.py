@@ -42,15 +42,12 @@ T = TypeVar("T")
 _MISSING: Any = object()
 
 
-def _is_repeating(run: Run) -> bool:
-    return (run.is_replaying or run.is_evicted or run.is_copy) and running_loop() is run
-
-
 class _RunLogger(logging.LoggerAdapter[logging.Logger]):
     run: Run
 
     def isEnabledFor(self, level: int) -> bool:
-        return not _is_repeating(self.run) and super().isEnabledFor(level)
+        is_repeating = self.run.is_replaying or self.run.is_evicted or self.run.is_copy
+        return not (is_repeating and running_loop() is self.run) and super().isEnabledFor(level)
 
 
 class Context(Calls):

@@ -180,8 +180,8 @@ def _cancel_begun(run: Run, event: pb.RequestCancelExternalWorkflowExecutionInit
         _withdrawn(run, run.open.get(event.control), event_id)
 
 
-@_on("external_workflow_execution_cancel_requested")
-def _cancel_sent(run: Run, event: pb.ExternalWorkflowExecutionCancelRequestedEventAttributes, _: int) -> None:
+@_on("external_workflow_execution_cancel_requested", "external_workflow_execution_signaled")
+def _sent(run: Run, event: Any, _: int) -> None:
     if request := run.recorded.pop(event.initiated_event_id, None):
         request.end()
 
@@ -218,11 +218,6 @@ def _timer_withdrawn(run: Run, event: pb.TimerCanceledEventAttributes, event_id:
 @_on("signal_external_workflow_execution_initiated")
 def _signal_begun(run: Run, event: pb.SignalExternalWorkflowExecutionInitiatedEventAttributes, event_id: int) -> None:
     match(run, event.control, event_id)
-
-
-@_on("external_workflow_execution_signaled")
-def _signal_sent(run: Run, event: pb.ExternalWorkflowExecutionSignaledEventAttributes, _: int) -> None:
-    run.recorded.pop(event.initiated_event_id).end()
 
 
 def _refusal(event: Any) -> str:
@@ -271,9 +266,7 @@ def _child_failed(kind: str, run: Run, event: Any, _: int) -> None:
     failure = pb.Failure(message=f"child {child.workflow_id} failed", cause=cause, child_workflow_execution_failure_info=info)
     error = error_of(RunFailed, child.workflow_id, failure, run.rules)
     if kind == "NotStarted":
-        if event.cause == pb.START_CHILD_WORKFLOW_EXECUTION_FAILED_CAUSE_WORKFLOW_ALREADY_EXISTS:
-            child.note_used_id()
-        child.note_refusal(error)
+        child.note_refusal(error, event.cause == pb.START_CHILD_WORKFLOW_EXECUTION_FAILED_CAUSE_WORKFLOW_ALREADY_EXISTS)
     else:
         child.end(error=error)
 

@@ -69,7 +69,7 @@ class Forecast:
 
 def forecast_after(run: Run, sent: pb.RespondWorkflowTaskCompletedRequest | Step, started_id: int) -> Forecast | None:
     """None unless the task has scheduled one step, which is all the work that the run has open."""
-    if run.unsent or run.unwanted or run.used_updates and run.used_updates.begun or run.lost_wakeups or run.has_recorded_work():
+    if run.unsent or run.unwanted or run.updates.begun or run.lost_wakeups or run.has_recorded_work():
         return None
     if isinstance(sent, Step):
         return Forecast(sent, None, started_id + 2)

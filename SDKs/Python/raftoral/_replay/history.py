@@ -86,8 +86,7 @@ def feed(run: Run, events: Sequence[pb.HistoryEvent]) -> None:
 
 
 def has_unsent_records(run: Run) -> bool:
-    draws, signals = run.used_draws, run.used_signals
-    return bool(draws and (draws.unsent or draws.is_dropped_unsent) or signals and signals.unsent)
+    return bool(run.draws.unsent or run.draws.is_dropped_unsent or run.signals.unsent)
 
 
 def seen_marker(run: Run, held_count: int) -> pb.Command | None:
@@ -97,7 +96,7 @@ def seen_marker(run: Run, held_count: int) -> pb.Command | None:
     seen: dict[str, Any] = {}
     run.draws.write_unsent(seen)
     if run.signals.unsent:
-        seen["signals"] = run.signals.take_unsent()
+        seen["signals"], run.signals.unsent = run.signals.unsent, []
     if held_count and run.rules.checks_changes:
         seen["held"] = held_count
     if not seen:

@@ -19,7 +19,6 @@ from .._wire.names import DEFAULT_ATTEMPTS, FAIL_ENTRY, OWN_TIMEOUT_ENTRY, PAUSE
 from .arguments import digest_of
 from .ids import Place, well_formed
 from .state import Operation, RunState, shortened
-from .variables import of_attempt
 
 Call = tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]
 _BINARY_LABEL = pb.Payload(metadata={"encoding": b"binary/plain"}).SerializeToString()
@@ -156,18 +155,12 @@ class Step(Activity):
         is_async_def = type(body) is FunctionType and body.__code__.co_flags & inspect.CO_COROUTINE
         self.needs_thread = not (is_async_def or inspect.iscoroutinefunction(body))
 
-    def context_over(self, base: contextvars.Context) -> contextvars.Context:
-        return of_attempt(self.run.rules, base, self.variables)
-
     def prepare(self, task: pb.PollActivityTaskQueueResponse) -> "Step":
         """Gives `ctx.now` the clock of the server, which timers follow, and which tests can skip."""
         if self.is_clock and task.HasField("started_time"):
             time = datetime.fromtimestamp(task.started_time.seconds, UTC).replace(microsecond=task.started_time.nanos // 1_000)
             self.call = functools.update_wrapper(functools.partial(now, time), now), (), {}
         return self
-
-    def read(self, result: pb.Payloads) -> Any:
-        return self.run.convert(self.run.rules.step_result, self.id, result, self.hint, self.run)
 
     def end(self, result: pb.Payloads | None = None, error: BaseException | None = None) -> None:
         if self.is_bound:
@@ -212,9 +205,6 @@ class Compensation:
     is_interrupted: bool = False
     variables: contextvars.Context = dataclasses.field(default_factory=contextvars.copy_context)
 
-    def complaint(self) -> str:
-        return f"it is not known which step {self.place.text} undoes: put one undo directly before each ctx.step"
-
 
 class CompensatingCall(NamedTuple):
     """The call of an object that a saga begins if its block fails."""
@@ -240,10 +230,7 @@ class Child(Operation):
     def note_start(self, run_id: str) -> None:
         self.is_started = True
 
-    def note_used_id(self) -> None:
-        """This is why the start is about to be refused."""
-
-    def note_refusal(self, error: BaseException) -> None:
+    def note_refusal(self, error: BaseException, is_id_used: bool) -> None:
         self.end(error=error)
 
     def withdrawal(self) -> pb.Command | None:

@@ -20,10 +20,6 @@ def _name(operation_id: str) -> str:
     return operation_id.rstrip("0123456789")
 
 
-def _call(operation: Operation, digest: bytes) -> _Call:
-    return _name(operation.id), digest
-
-
 def _of_input(packed: pb.Payloads, *target: str) -> bytes:
     digests = [hashlib.sha256(one.data).digest() for one in packed.payloads]
     return hashlib.sha256(ascii((target, digests)).encode()).digest()
@@ -73,12 +69,10 @@ class Order:
             operation.has_other_arguments = recorded not in (b"", asked)
         if recorded not in (b"", asked):
             self.differing.setdefault(operation.id, event.event_id)
-        self.count(operation)
         self.note(operation, event.event_id, recorded, asked)
 
     def compare_result(self, step: Step, event_id: int, recorded: bytes) -> None:
         self.differing[step.id] = 0 if recorded == step.digest else event_id
-        self.count(step)
         self.note(step, event_id, recorded, step.digest)
 
     def count(self, operation: Operation) -> None:
@@ -86,8 +80,9 @@ class Order:
             self.repeated.add(name)
 
     def note(self, operation: Operation, event_id: int, recorded: bytes, asked: bytes) -> None:
+        self.count(operation)
         if recorded and recorded != asked:
-            lost, gained = _call(operation, recorded), _call(operation, asked)
+            lost, gained = (_name(operation.id), recorded), (_name(operation.id), asked)
             self.lost[lost], self.gained[gained] = (event_id, operation.id), operation.id
             self.check(gained, operation.id)
             if lost in self.gained:
@@ -98,7 +93,7 @@ class Order:
         if self.lost:
             for operation in run.unsent.values():
                 if not (operation.is_part or isinstance(operation, Timer | CancelRequest)):
-                    self.check(_call(operation, _asked(operation)), operation.id)
+                    self.check((_name(operation.id), _asked(operation)), operation.id)
                     self.count(operation)
             if not run.allows_new_arguments:
                 self.check_repeated()

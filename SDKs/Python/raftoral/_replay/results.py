@@ -27,10 +27,6 @@ def put(rules: Rules, value: object, payload: pb.Payload, hint: Any, what: str) 
             payload.metadata[NOTES_KEY] = values.to_json(json.loads(noted) | {"unfit": True})
 
 
-def _pin_key(operation_id: str) -> str:
-    return f"unfit {operation_id}"
-
-
 def _never_fitted(result: pb.Payloads) -> bool:
     return b'"unfit":true' in result.payloads[0].metadata.get(NOTES_KEY, b"")
 
@@ -49,7 +45,7 @@ def _catchable(error: Exception, result: pb.Payloads, hint: Any) -> Exception | 
 
 def read(run: RunState, operation_id: str, result: pb.Payloads, hint: Any, child: Definition | None = None) -> Any:
     """A remote child does not know the hint, so its first reader judges it."""
-    pinned = run.pinned(_pin_key(operation_id)) if run.pins else None
+    pinned = run.pinned(f"unfit {operation_id}") if run.pins else None
     try:
         if child:
             value = run.rules.unpack(result, hint, f"the result of {child.name}", run, operation_id)
@@ -64,7 +60,7 @@ def read(run: RunState, operation_id: str, result: pb.Payloads, hint: Any, child
         if pinned is None and not is_new or (caught := _catchable(error, result, hint)) is None:
             run.stall(error)
         if pinned is None:
-            run.pin(_pin_key(operation_id), pinned := values.pack(type(caught).__name__).payloads[0])
+            run.pin(f"unfit {operation_id}", pinned := values.pack(type(caught).__name__).payloads[0])
         if values.take(pinned) == type(caught).__name__:
             raise caught from None
     run.refuse(

@@ -18,6 +18,7 @@ class Room:
         self.byte_count = history_byte_count if is_exact else max(self.byte_count, history_byte_count)
 
     def take(self, byte_count: int, history_byte_count_max: int) -> bool:
+        """Sets room aside for a result, unless that would overrun the history."""
         # A small result fits into what was left when its step was scheduled.
         if byte_count <= _EVENT_BYTE_COUNT:
             return True

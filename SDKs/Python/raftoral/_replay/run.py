@@ -60,8 +60,23 @@ class ContinueAsNew(BaseException):
 
 class Run(RunState):
     __slots__ = (
-        "attributes", "event", "generators", "lost_wakeups", "message_id", "order", "places", "queries", "read_id", "sagas", "unawaited",
-        "used_draws", "used_patches", "used_signals", "used_updates",
+        "attributes",
+        "chosen_calls",
+        "draws",
+        "event",
+        "generators",
+        "lost_wakeups",
+        "message_id",
+        "order",
+        "patches",
+        "pin_event_ids",
+        "places",
+        "queries",
+        "read_id",
+        "sagas",
+        "signals",
+        "unawaited",
+        "updates",
     )  # fmt: skip
     # The last one that has woken the code. Of a forecast one, the server tells only the time in milliseconds.
     event: pb.HistoryEvent | int
@@ -105,49 +120,22 @@ class Run(RunState):
         # Only a strict run has it, once it has something to compare.
         self.order: Order | None = None
         self.generators = Generators(self)
-        # Most runs need none of these parts, so their properties create them.
-        self.used_draws: Draws | None = None
-        self.used_patches: Patches | None = None
-        self.used_signals: Signals | None = None
-        self.used_updates: Updates | None = None
+        self.draws = Draws()
+        self.patches = Patches()
+        self.signals = Signals()
+        self.updates = Updates(self)
         self.queries: dict[str, tuple[Callable[..., Any], contextvars.Context]] = {}
         # Those whose block or compensations have not ended, with their tasks.
         self.sagas: dict[object, Task] = {}
         # The search attributes that the next run inherits.
         self.attributes: dict[str, pb.Payload] = {}
-
-    @property
-    def draws(self) -> Draws:
-        self.used_draws = self.used_draws or Draws()
-        return self.used_draws
-
-    @property
-    def patches(self) -> Patches:
-        self.used_patches = self.used_patches or Patches()
-        return self.used_patches
-
-    @property
-    def signals(self) -> Signals:
-        self.used_signals = self.used_signals or Signals()
-        return self.used_signals
-
-    @property
-    def updates(self) -> Updates:
-        self.used_updates = self.used_updates or Updates(self)
-        return self.used_updates
+        # By the chosen id of an object's call: whether it was first a "child" or an "undo", its method, and its input's digest.
+        self.chosen_calls: dict[str, tuple[str, str, str]] = {}
+        self.pin_event_ids: dict[str, int] = {}
 
     @functools.cached_property
     def maps(self) -> MapState:
         return MapState()
-
-    @functools.cached_property
-    def chosen_calls(self) -> dict[str, tuple[str, str, str]]:
-        """By the chosen id of an object's call: whether it was first a "child" or an "undo", its method, and its input's digest."""
-        return {}
-
-    @functools.cached_property
-    def pin_event_ids(self) -> dict[str, int]:
-        return {}
 
     def start(self, started: pb.WorkflowExecutionStartedEventAttributes, make_context: Callable[["Run"], object]) -> None:
         self.original_id, self.queue = started.original_execution_run_id, started.task_queue.name
@@ -227,7 +215,7 @@ class Run(RunState):
         return self.is_cancel_requested or is_undoing or self.main.done() and not self.has_returned()
 
     def leftovers(self) -> list[Task]:
-        own = {*self.generators.closers, *(self.used_updates.begun.values() if self.used_updates else ())}
+        own = {*self.generators.closers, *self.updates.begun.values()}
         return [task for task in self.tasks if task not in own]
 
     def cancel_function(self) -> None:
@@ -332,7 +320,7 @@ class Run(RunState):
         """False while the function or a saga runs, or its return, an update or the cleanup of a generator waits for open work."""
         if not self.main.done() or self.sagas or self.open and self.has_returned() and has_wanted_work(self):
             return False
-        return not (self.used_updates and self.used_updates.are_working() or self.generators.closers and self.open)
+        return not (self.updates.are_working() or self.generators.closers and self.open)
 
     def closing_command(self) -> pb.Command | None:
         """None until the run is over. Raises the function's bug."""
@@ -394,5 +382,4 @@ class Run(RunState):
         self.open.clear()
         self.recorded.clear()
         if not self.tasks and hasattr(self, "main"):
-            del self.main, self.generators
-            self.used_updates = None
+            del self.main, self.generators, self.updates

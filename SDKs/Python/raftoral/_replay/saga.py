@@ -219,7 +219,8 @@ class SagaState:
             # A step that was never scheduled cannot have acted.
             if not undone.event_id:
                 return None
-            result = None if undone.stored_result is None else undone.read(undone.stored_result)
+            run, stored = self.run, undone.stored_result
+            result = None if stored is None else run.convert(run.rules.step_result, undone.id, stored, undone.hint, run)
             compensation.call = compensation.call[0], (result,), {}
         step = Step(self.run, compensation.place, compensation.name, compensation.call)
         step.options = compensation.options

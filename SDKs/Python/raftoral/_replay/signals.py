@@ -113,10 +113,6 @@ class Signals:
                 run.stall(error)
             run.doubt(error)
 
-    def take_unsent(self) -> list[Any]:
-        entries, self.unsent = self.unsent, []
-        return entries
-
     def check(self, run: RunState) -> None:
         """Ends a replay."""
         for record in self.records.values():

@@ -1,8 +1,9 @@
 """What all parts of a run share: its identity, its rules, its open operations, and the commands that its history lacks."""
 
 import asyncio
+import itertools
 import uuid
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any, NoReturn, TypeVar, TypeVarTuple
 
 from .._errors import Mismatch
@@ -45,13 +46,6 @@ def changed(event_id: int, recorded: str, instead: str) -> Mismatch:
         "If its steps have changed, restore the former code, or guard the change with ctx.patched. "
         "Without a deploy, look for unordered or random code, also in libraries: a loop over a set, jitter, or the clock"
     )
-
-
-def _has_work(operations: Iterable["Operation"]) -> bool:
-    for operation in operations:
-        if operation.is_work:
-            return True
-    return False
 
 
 class RunState(RunLoop):
@@ -114,17 +108,14 @@ class RunState(RunLoop):
         return False
 
     def has_recorded_work(self) -> bool:
-        return _has_work(self.recorded.values()) if self.recorded else False
+        return bool(self.recorded) and any(one.is_work for one in self.recorded.values())
 
     def has_open_work(self) -> bool:
-        return _has_work(self.open.values())
+        return any(one.is_work for one in self.open.values())
 
     def has_parallel_work(self) -> bool:
-        count = 0
-        for operation in self.open.values():
-            if (count := count + operation.is_work) > 1:
-                return True
-        return False
+        work = (one for one in self.open.values() if one.is_work)
+        return len(list(itertools.islice(work, 2))) > 1
 
     def next_id(self, name: str) -> str:
         """For operations other than steps. Their ids have no `#`, so they clash with none."""
@@ -176,10 +167,6 @@ class RunState(RunLoop):
         self.host.check_payload(packed := pb.Payloads(payloads=[payload]), f"the value of {key} with its defaults")
         self.pins[key] = payload
         self.notes.append(marker(PIN_MARKER, key=values.pack(key), value=packed))
-
-    def take_room(self, byte_count: int, history_byte_count_max: int) -> bool:
-        """Sets room aside for a result, unless that would overrun the history."""
-        return self.room.take(byte_count, history_byte_count_max)
 
     def hold(self) -> None:
         """Delays an eviction until `release`, because its `finally` blocks could change what an attempt reads."""

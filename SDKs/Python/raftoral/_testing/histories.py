@@ -69,7 +69,11 @@ def _check(host: _Host, history: pb.History, codec: Codec | None, store: Locatio
         run.evict()
 
 
-def replay_file(app: App, path: Path, codec: Codec | None, store: Location | None = None) -> int:
+def replay(app: App, path: str | Path, *, codec: Codec | None = None, store: Location | None = None) -> int:
+    """Replays the app's runs from a `raftoral export` file against the current code, and returns their count.
+
+    It runs no step and needs no server. Raises the error of the first run that does not fit.
+    """
     internals.check()
     count = 0
     # The caller may be a task, within which no run can execute.

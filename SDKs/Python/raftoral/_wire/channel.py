@@ -4,12 +4,13 @@ import asyncio
 import contextvars
 import random
 import weakref
-from collections.abc import Callable, Coroutine
+from collections.abc import AsyncIterator, Callable, Coroutine
 from typing import Any, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
 from .._errors import CallError, log
+from . import schema as pb
 from .codec import convert
 from .http2 import HTTP2Link
 from .link import UNSENT, Link, Peers
@@ -312,6 +313,17 @@ class Channel:
         except asyncio.CancelledError:
             call.cancel()
             raise
+
+    async def stored_events(self, execution: pb.WorkflowExecution, page_size: int = 0) -> AsyncIterator[pb.HistoryEvent]:
+        """The history so far. Its values stay encoded, so the reader needs no codec, and fetches no large values."""
+        request = pb.GetWorkflowExecutionHistoryRequest(namespace=self.settings.namespace, execution=execution, maximum_page_size=page_size)
+        while True:
+            page = await self.exchange(pb.GetWorkflowExecutionHistory, request)
+            for event in page.history.events:
+                yield event
+            if not page.next_page_token:
+                return
+            request.next_page_token = page.next_page_token
 
     async def encode(self, message: M) -> M:
         if self.settings.codec:

@@ -47,18 +47,13 @@ def _deliveries(message: Message, parent: pb.WorkflowExecution | None) -> list[t
 
 
 async def _by_history(channel: Channel, run: pb.WorkflowExecution) -> _Reader:
-    request = pb.GetWorkflowExecutionHistoryRequest(namespace=channel.settings.namespace, execution=run, maximum_page_size=_FIRST_EVENT_COUNT)
-    while True:
-        page = await channel.exchange(pb.GetWorkflowExecutionHistory, request)
-        for event in page.history.events:
-            started = event.workflow_execution_started_event_attributes
-            if has_format_header(started.header.fields) or list(payloads_of(started.input, [], "references")):
-                return "able"
-            if event.event_type == pb.EVENT_TYPE_WORKFLOW_TASK_COMPLETED:
-                return "able" if event.workflow_task_completed_event_attributes.sdk_metadata.sdk_name.startswith(SDK_PREFIX) else "unable"
-        if not page.next_page_token:
-            return "undecided"
-        request.next_page_token = page.next_page_token
+    async for event in channel.stored_events(run, _FIRST_EVENT_COUNT):
+        started = event.workflow_execution_started_event_attributes
+        if has_format_header(started.header.fields) or list(payloads_of(started.input, [], "references")):
+            return "able"
+        if event.event_type == pb.EVENT_TYPE_WORKFLOW_TASK_COMPLETED:
+            return "able" if event.workflow_task_completed_event_attributes.sdk_metadata.sdk_name.startswith(SDK_PREFIX) else "unable"
+    return "undecided"
 
 
 async def _reader(channel: Channel, run: pb.WorkflowExecution) -> _Reader:

@@ -6,7 +6,7 @@ import functools
 import hashlib
 import json
 import types
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
 from .._errors import Unfit, Unstorable, UsageError
@@ -67,10 +67,11 @@ def admits(source: Any, value: object, what: str) -> bool:
     return hint.admits_any or value in hint.literals or any(one.admits(type(value)) for one in hint.bare_members)
 
 
-def _check_answer(value: object, source: Any, what: str) -> None:
-    hint = _readable(source, what)
-    if not admits(source, value, what):
-        raise Unfit(f"{what} does not fit its type hint: the step was completed with {type(value).__name__}, but returns {hint}")
+def _known(hint_of_parameter: Callable[[Any], Any], parameter: int | str) -> Any:
+    """Only the worker must be able to evaluate the hints."""
+    with contextlib.suppress(UsageError):
+        return hint_of_parameter(parameter)
+    return UNKNOWN
 
 
 class Rules(Format):
@@ -126,19 +127,10 @@ class Rules(Format):
     def pack_arguments(self, parameters: Parameters, args: Sequence[object], kwargs: dict[str, Any], what: str) -> pb.Payloads:
         packed = pb.Payloads()
         for index, item in enumerate(parameters.bound(args, kwargs)):
-            try:
-                hint = parameters.hint(index) if parameters.declares(index) else UNKNOWN
-            except UsageError:
-                # Only the worker must be able to evaluate the hints.
-                hint = UNKNOWN
-            self.put(item, packed.payloads.add(), hint, what)
+            self.put(item, packed.payloads.add(), _known(parameters.hint, index) if parameters.declares(index) else UNKNOWN, what)
         if parameters.has_names and (named := parameters.named(args, kwargs)):
             for name, item in named.items():
-                try:
-                    hint = parameters.hint_by_name(name)
-                except UsageError:
-                    hint = UNKNOWN
-                self.put(item, packed.payloads.add(), hint, what)
+                self.put(item, packed.payloads.add(), _known(parameters.hint_by_name, name), what)
             packed.payloads.add(metadata={"encoding": values.KEYWORDS_ENCODING}, data=values.to_json(list(named)))
         return packed
 
@@ -160,8 +152,9 @@ class Rules(Format):
         if not self.has_notes and NOTES_KEY in metadata and notes.exceeds_format_1(metadata[NOTES_KEY]):
             return FORMAT_2.take(payload, hint, what)
         if not self.has_notes or not metadata.get("encoding", b"").startswith(b"json/"):
-            if is_step and values.ANSWER_NOTE in metadata.get(NOTES_KEY, b""):
-                _check_answer(values.take(payload), hint, what)
+            if is_step and values.ANSWER_NOTE in metadata.get(NOTES_KEY, b"") and not admits(hint, answer := values.take(payload), what):
+                reason = f"the step was completed with {type(answer).__name__}, but returns {_readable(hint, what)}"
+                raise Unfit(f"{what} does not fit its type hint: {reason}")
             return values.take(payload, hint)
         noted = b""
         if len(metadata) > 1:
@@ -182,10 +175,10 @@ class Rules(Format):
                 if not accepted:
                     raise
                 value, reader = accepted
-            for doubt in reader.doubts:
-                self._doubt(doubt)
-            if is_own and reader.was_exact and reader.conversion_count:
-                self._doubt(Problem(f"was stored with other types than {declared} has now; keep the former ones"))
+            if self.checks_changes and reader.doubts:
+                raise reader.doubts[0]
+            if self.checks_changes and is_own and reader.was_exact and reader.conversion_count:
+                raise Problem(f"was stored with other types than {declared} has now; keep the former ones")
             has_copy = is_step and (reader.was_exact or "accepted" in reader.notes)
             needs_copy = bool(reader.conversion_count or reader.has_validated) and not has_copy and declared.may_expire
             has_names = declared.records or declared.has_labels or self.checks_changes and declared.reorders_keys
@@ -214,10 +207,6 @@ class Rules(Format):
         if pins and (content := pin.content()):
             pins.pin(key, values.pack(content).payloads[0])
 
-    def _doubt(self, problem: Problem) -> None:
-        if self.checks_changes:
-            raise problem
-
     def unpack(self, packed: pb.Payloads, hint: Any, what: str, pins: Pins | None = None, key: str = "") -> Any:
         payloads = packed.payloads
         return self.take(payloads[0], hint, what, pins, key) if payloads else None
@@ -234,9 +223,7 @@ class Rules(Format):
     def unpack_arguments(
         self, parameters: Parameters, packed: pb.Payloads, what: str, pins: Pins | None = None, key: str = ""
     ) -> list[Any]:
-        return self._take_all(parameters, packed.payloads[:], what, pins, key)
-
-    def _take_all(self, parameters: Parameters, payloads: list[pb.Payload], what: str, pins: Pins | None, key: str) -> list[Any]:
+        payloads = packed.payloads[:]
         if len(payloads) != len(parameters.positional) or parameters.has_names:
             parameters.signature.bind(*payloads)
         return [self.take(one, parameters.hint(index), what, pins, f"{key} {index}", True) for index, one in enumerate(payloads)]
@@ -251,7 +238,7 @@ class Rules(Format):
         elif parameters.keywords and not any(one.kind is one.VAR_POSITIONAL for one in parameters.positional):
             names = parameters.keywords[: len(payloads[len(parameters.positional) :])]
         else:
-            return self._take_all(parameters, payloads, what, pins, key), {}
+            return self.unpack_arguments(parameters, packed, what, pins, key), {}
         count = len(payloads) - len(names)
         parameters.signature.bind(*payloads[:count], **dict.fromkeys(names))
         hints = [*map(parameters.hint, range(count)), *map(parameters.hint_by_name, names)]
@@ -270,19 +257,12 @@ def recorded_rules(flags: Sequence[int]) -> Rules:
     return rules
 
 
-def has_notes(packed: pb.Payloads) -> bool:
-    for payload in packed.payloads[:]:
-        if NOTES_KEY in payload.metadata:
-            return True
-    return False
-
-
 def digest(
     parameters: Parameters, args: Sequence[object], kwargs: dict[str, Any], packed: pb.Payloads, may_be_old: bool = False
 ) -> str:
     """The digest of arguments as format 1 writes them, because a reset can change a run's format, but not its keys."""
     bound, named = parameters.bound(args, kwargs), parameters.has_names and parameters.named(args, kwargs)
-    if has_notes(packed):
+    if any(NOTES_KEY in payload.metadata for payload in packed.payloads):
         packed = pb.Payloads(payloads=[pb.Payload(data=payload.data) for payload in packed.payloads])
         with contextlib.suppress(Unstorable):
             # Format 1 has no keyword arguments.

@@ -57,7 +57,7 @@ class Attempt:
         """In a compensation, the key of the step that followed its `undo`. None: that step was never begun."""
         step = self._execution.step
         if step.compensation and step.compensation.is_unclear:
-            self._lack_key(step.compensation.complaint())
+            self._lack_key(f"it is not known which step {step.id} undoes: put one undo directly before each ctx.step")
         return self._key(step.compensation.undone) if step.compensation and step.compensation.undone else None
 
     @property

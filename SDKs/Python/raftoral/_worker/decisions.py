@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Sequence
 
-from .._errors import UsageError
 from .._replay.forecast import forecast_after
 from .._replay.history import has_unsent_records, seen_marker
 from .._replay.objects.calls import ObjectCall
@@ -147,15 +146,14 @@ class Decisions:
         return has_events and byte_count <= HISTORY_SHARE_MAX * limits.history_bytes
 
     def refuse_growth(self) -> None:
-        self.worker.channel.spawn(self.worker.client.learn_limits())
-        raise UsageError(
+        self.entry.run.refuse_by_limits(
             f"the history has {self.started_id} events and {self.entry.byte_count} bytes, which is near its limit: raise the "
             "limit with 'raftoral namespace update --max-history-events' or '--max-history-bytes', and use ctx.continue_as_new"
         )
 
-    def needs_preparation(self, completion: Completion) -> bool:
+    def is_ready(self, completion: Completion) -> bool:
         is_large = self.entry.run.has_store and self.worker.channel.transfers.is_large(completion)
-        return bool(self.worker.client.settings.codec or self.bound or self.calling or is_large)
+        return not (self.worker.client.settings.codec or self.bound or self.calling or is_large or self.needs_room_in_parent(completion))
 
     def needs_room_in_parent(self, completion: Completion) -> bool:
         run = self.entry.run
@@ -163,8 +161,7 @@ class Decisions:
 
     def can_travel(self, completion: Completion | bytes, byte_count: int) -> bool:
         """Whether the call of a result can carry these commands."""
-        is_ready = isinstance(completion, bytes) or not (self.needs_preparation(completion) or self.needs_room_in_parent(completion))
-        return is_ready and byte_count <= JOINED_BYTE_COUNT_MAX
+        return (isinstance(completion, bytes) or self.is_ready(completion)) and byte_count <= JOINED_BYTE_COUNT_MAX
 
     def note_sent(self, completion: Completion | bytes, byte_count: int) -> None:
         self.sent = self.worker.loop.time()

@@ -11,6 +11,7 @@ from typing import Any, Literal, Protocol
 from .._client.client import Client
 from .._errors import CallError, UsageError, log
 from .._replay.operations import Step
+from .._replay.variables import of_attempt
 from .._wire import values
 from .._wire.names import UNBEGUN_SOURCE
 from . import reports
@@ -92,7 +93,8 @@ class Execution(Machine):
 
     def check_lease(self) -> None:
         if self.lease.is_fresh(self.loop.time()) and self.advance("confirm") == "begin body":
-            self.runner = self.loop.create_task(self.run(), context=self.step.context_over(self.pool.client.channel.context))
+            variables = of_attempt(self.step.run.rules, self.pool.client.channel.context, self.step.variables)
+            self.runner = self.loop.create_task(self.run(), context=variables)
 
     async def run(self) -> None:
         try:

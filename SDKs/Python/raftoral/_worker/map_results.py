@@ -7,7 +7,7 @@ A part grows when the others end with less. No command depends on this, so it is
 import asyncio
 
 from .._client.client import Client
-from .._errors import CallError, UsageError
+from .._errors import UsageError, ignoring
 from .._replay.maps.messages import BATCH_ID
 from .._replay.maps.plan import HISTORY_BYTES_OF_ITEM
 from .._replay.run import Run
@@ -52,16 +52,12 @@ async def lack_of_room(client: Client, run: Run, byte_count: int) -> UsageError 
 
 
 async def _fits_parent(client: Client, parent_id: str, sender_name: str, byte_count: int) -> bool:
-    request = pb.DescribeWorkflowExecutionRequest(execution={"workflow_id": parent_id})
     for seconds in _PAUSE_SECONDS:
         await asyncio.sleep(seconds)
-        try:
-            parent = await client.call(pb.DescribeWorkflowExecution, request)
-        except CallError as error:
-            if error.code == "NOT_FOUND":
-                return True
-            raise
-        if parent.workflow_execution_info.HasField("close_time"):
+        parent = None
+        with ignoring("NOT_FOUND"):
+            parent = await client.describe(parent_id)
+        if not parent or parent.workflow_execution_info.HasField("close_time"):
             return True
         sender_count = max(sum(child.workflow_type_name == sender_name for child in parent.pending_children), 1)
         total = parent.workflow_execution_info.history_size_bytes + sender_count * byte_count

@@ -1,7 +1,6 @@
 """Brings the outcome of an attempt to the server. A result that cannot get there pauses its step, which has acted."""
 
 import asyncio
-import functools
 import math
 from collections.abc import Callable
 from typing import Any
@@ -52,12 +51,6 @@ _METHODS: dict[type[Report], Method[Any, Any]] = {
     Failed: pb.RespondActivityTaskFailed,
     Cancelled: pb.RespondActivityTaskCanceled,
 }
-
-
-@functools.lru_cache(maxsize=100)
-def _sender_fields(method: Method[Any, Any], namespace: str, identity: str) -> bytes:
-    report: Report = method.request(namespace=namespace, identity=identity)
-    return report.SerializeToString()
 
 
 def pause(kind: str, message: str) -> Failed:
@@ -158,11 +151,11 @@ async def of_result(lease: Lease, step: Step, result: object) -> Report:
             await _encode(lease, step, report)
             packed = report.result
         size = packed.ByteSize()
-        if size > client.limits.payload_bytes or not run.take_room(size, client.limits.history_bytes):
+        if size > client.limits.payload_bytes or not run.room.take(size, client.limits.history_bytes):
             # An operator may have raised the limit.
             await client.learn_limits()
             values.check_size(packed, "the result", client.limits.payload_bytes)
-            if not run.take_room(size, client.limits.history_bytes):
+            if not run.room.take(size, client.limits.history_bytes):
                 raise UsageError(
                     f"the history has no room for {size} more bytes: raise its limit with "
                     "'raftoral namespace update --max-history-bytes', and store large results elsewhere"
@@ -215,10 +208,9 @@ class Delivery:
     def encoded(self) -> bytes:
         report, client = self.report, self.lease.client
         report.task_token = self.lease.task.task_token
-        if not self.batch_count or not isinstance(report, Completed):
-            return report.SerializeToString() + _sender_fields(_METHODS[type(report)], client.settings.namespace, client.identity)
         report.namespace = client.settings.namespace
-        report.identity = f"{client.identity}{BATCH_COUNT_MARK}{self.batch_count}"
+        has_batches = self.batch_count and isinstance(report, Completed)
+        report.identity = f"{client.identity}{BATCH_COUNT_MARK}{self.batch_count}" if has_batches else client.identity
         return report.SerializeToString()
 
     def send(self) -> None:

@@ -99,21 +99,17 @@ class WorkflowTask(Decisions):
             point.note_code(run, time.monotonic() - began)
             if not self.can_travel(completion, len(completion) if isinstance(completion, bytes) else completion.ByteSize()):
                 point.back_off()
-        if isinstance(completion, bytes):
+        if isinstance(completion, bytes) or self.is_ready(completion):
             self.send(completion, None)
-        elif self.needs_room_in_parent(completion):
-            self.runs.after(self.prepare_results(completion), self.send)
-        elif self.needs_preparation(completion):
-            self.runs.after(self.prepare(completion), self.send)
         else:
-            self.send(completion, None)
+            self.runs.after((self.prepare_results if self.needs_room_in_parent(completion) else self.prepare)(completion), self.send)
 
     def completion(self, run: Run) -> Completion | bytes:
-        task, updates = self.task, run.used_updates
+        task, updates = self.task, run.updates
         fields = field(_TOKEN, task.task_token)
         if not run.has_recorded_rules:
             fields += _first_fields(run.rules)
-        has_updates = task.messages or updates and (updates.admitted or updates.outcomes)
+        has_updates = task.messages or updates.admitted or updates.outcomes
         if not has_updates and not task.queries and (commands := self.usual_commands(run)) is not None:
             return fields + commands
         completion = Completion.FromString(fields)
@@ -144,9 +140,8 @@ class WorkflowTask(Decisions):
         run = self.entry.run
         if run.has_store and run.rules.has_references:
             await self.runs.large.offload(run.workflow_id, completion, run.parent, moves_all)
-        return await self.encode(completion) if self.worker.client.settings.codec or run.has_store else completion
-
-    async def encode(self, completion: Completion) -> Completion:
+        if not (self.worker.client.settings.codec or run.has_store):
+            return completion
         # The server would fail the run for a payload that is too large.
         for payload in payloads_of(await self.worker.channel.encode(completion), []):
             values.check_size(payload, "an encoded value", self.worker.client.limits.payload_bytes - 16)

@@ -58,7 +58,7 @@ class Member(Child):
         super().note_start(run_id)
         self.window.note_start(self, run_id)
 
-    def note_refusal(self, error: BaseException) -> None:
+    def note_refusal(self, error: BaseException, is_id_used: bool) -> None:
         """A reset leaves the children after its point running. Such a one has this id, and must end first."""
         window, start = self.window, self.command.start_child_workflow_execution_command_attributes
 

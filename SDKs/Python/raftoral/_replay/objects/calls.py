@@ -47,13 +47,14 @@ class ObjectCall(Child):
         if values.take(header.fields[KEYS_HEADER]) != self.keys:
             raise changed(self.event_id, f"the call '{workflow_id}'", "now gives it other arguments or another id")
 
-    def note_used_id(self) -> None:
+    def note_refusal(self, error: BaseException, is_id_used: bool) -> None:
         """An error would make this saga compensate steps that the other run relies on, because both have the same keys."""
-        if self.is_in_saga:
+        if is_id_used and self.is_in_saga:
             self.run.refuse(
                 f"another run has made the call '{self.workflow_id}' in its saga, and may have undone it. This child has started "
                 "again with the same keys, as after a reset of its parent: terminate it, and see what its former run has done"
             )
+        self.end(error=error)
 
     def note_cancelled_waiter(self, task: Task, level: int, is_by_scope: bool) -> None:
         self.levels[task] = min(level, self.levels.get(task, level))

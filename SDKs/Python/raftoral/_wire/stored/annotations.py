@@ -5,7 +5,6 @@ import inspect
 import sys
 import types
 import typing
-from collections.abc import Callable
 from typing import Any
 
 from ..._errors import UsageError
@@ -13,8 +12,7 @@ from ..._errors import UsageError
 if sys.version_info >= (3, 14):
     import annotationlib
 
-    def signature(function: Callable[..., Any], follow_wrapped: bool = True) -> inspect.Signature:
-        return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=annotationlib.Format.FORWARDREF)
+    signature = functools.partial(inspect.signature, annotation_format=annotationlib.Format.FORWARDREF)
 
     def annotations(function: Any) -> dict[str, Any]:
         try:
@@ -23,9 +21,7 @@ if sys.version_info >= (3, 14):
             return annotationlib.get_annotations(function, format=annotationlib.Format.FORWARDREF)
 
 else:
-
-    def signature(function: Callable[..., Any], follow_wrapped: bool = True) -> inspect.Signature:
-        return inspect.signature(function, follow_wrapped=follow_wrapped)
+    signature = inspect.signature
 
     def annotations(function: Any) -> dict[str, Any]:
         return getattr(function, "__annotations__", {})

@@ -13,7 +13,7 @@ from uuid import UUID
 
 from .hints import hint_of
 from .records import MISSING, Record, generic_origin, lineage, record_of
-from .shapes import ATOMS, DictKey, NotStored, Problem, is_plain, unboxed
+from .shapes import ATOMS, DictKey, NotStored, Problem, has_zone_rules, is_plain, unboxed
 
 _NUMBERS = (int, float, Decimal)
 _BARE = (*_NUMBERS, str, bool)
@@ -37,7 +37,7 @@ def _state(record: Record, value: Any) -> dict[str, Any]:
 
 def _zone(value: datetime | time) -> object:
     """Fixed offsets of different libraries are alike."""
-    return value.tzinfo if value.tzinfo and value.tzinfo.utcoffset(None) is None else value.utcoffset()
+    return value.tzinfo if has_zone_rules(value) else value.utcoffset()
 
 
 def _other_type(cls: type, other: type) -> Problem:

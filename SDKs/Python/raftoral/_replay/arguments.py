@@ -22,7 +22,7 @@ KEY_COUNT_MAX = 1_000
 # The characters or bytes at each end of a longer text.
 END_LENGTH_MAX = 256
 # If a deploy changes the arguments of 10,000 steps, a collision stalls fewer than one such run in a million.
-_DIGEST_BYTE_COUNT = 6
+DIGEST_BYTE_COUNT = 6
 _INTEGER_MASK = (1 << 256) - 1
 _PRINTED = {NoneType, bool, float, UUID, Decimal, date, datetime, time, timedelta, PosixPath, PurePosixPath, WindowsPath}
 _SCALARS = {*_PRINTED, str, bytes, int}
@@ -135,4 +135,4 @@ def digest_of(salt: str, body: object, args: tuple[object, ...], kwargs: dict[st
         except Exception:  # noqa: BLE001
             # A step takes any object, also one that cannot be read.
             forms.append(None)
-    return hashlib.blake2s(ascii(forms).encode(), digest_size=_DIGEST_BYTE_COUNT).digest()
+    return hashlib.blake2s(ascii(forms).encode(), digest_size=DIGEST_BYTE_COUNT).digest()

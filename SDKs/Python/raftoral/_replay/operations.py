@@ -16,7 +16,7 @@ from .._wire import values
 from .._wire.codec import ARGUMENTS_KEY
 from .._wire.messages import command, duration, field
 from .._wire.names import DEFAULT_ATTEMPTS, FAIL_ENTRY, OWN_TIMEOUT_ENTRY, PAUSE_ENTRY, STEP_ID_KEY, TICKET_ENCODING, UNDOES_KEY
-from .arguments import digest_of
+from .arguments import DIGEST_BYTE_COUNT, digest_of
 from .ids import Place, well_formed
 from .state import Operation, RunState, shortened
 
@@ -68,6 +68,11 @@ def _schedule(name: str, options: StepOptions, queue: str, lease: float, pauses:
 def _metadata(name: str, value: bytes) -> bytes:
     """An entry of a map has its key and its value in the fields 1 and 2."""
     return field(_METADATA, field(1, name.encode()) + field(2, value))
+
+
+# Most tickets differ only in these last bytes of their two fields.
+_TICKET_HEAD = _TICKET_LABEL + field(_DATA, bytes(_TICKET_BYTE_COUNT))[:-_TICKET_BYTE_COUNT]
+_DIGEST_HEAD = _metadata(ARGUMENTS_KEY, _BINARY_LABEL + field(_DATA, bytes(DIGEST_BYTE_COUNT)))[:-DIGEST_BYTE_COUNT]
 
 
 def recorded_id(ticket: pb.Payload) -> str | None:
@@ -173,11 +178,11 @@ class Step(Activity):
     def encode(self) -> bytes:
         """Draws its ticket, and returns its `scheduling`."""
         self.ticket = _tickets.getrandbits(8 * _TICKET_BYTE_COUNT).to_bytes(_TICKET_BYTE_COUNT)
-        ticket = _TICKET_LABEL + field(_DATA, self.ticket)
+        ticket = _TICKET_HEAD + self.ticket
         if self.place.step_id is not None:
             ticket += _metadata(STEP_ID_KEY, self.place.step_id.encode())
         elif self.digest:
-            ticket += _metadata(ARGUMENTS_KEY, _BINARY_LABEL + field(_DATA, self.digest))
+            ticket += _DIGEST_HEAD + self.digest
         if self.compensation and self.compensation.undone:
             ticket += _metadata(UNDOES_KEY, self.compensation.undone.id.encode())
         fields = field(_INPUT, field(_PAYLOADS, ticket))

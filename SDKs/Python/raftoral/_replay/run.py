@@ -196,7 +196,7 @@ class Run(RunState):
                 RunState.settle(self)
         finally:
             sys.set_asyncgen_hooks(begin, finalize)
-        if not self.is_evicted and (complaint := self.unawaited.find_dropped(self.is_failing())):
+        if not self.is_evicted and (complaint := self.unawaited.find_dropped(self.is_failing)):
             self.stall(complaint)
         if holder:
             holder.suspend(self)

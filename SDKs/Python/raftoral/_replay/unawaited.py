@@ -5,7 +5,7 @@ A failure or a cancellation of the run, or of a saga, drops those that were crea
 
 import sys
 import weakref
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from typing import Any
 
 from .._errors import UsageError
@@ -35,20 +35,20 @@ class Unawaited:
     def add(self, coroutine: Coroutine[Any, Any, Any], method: str, subject: object) -> None:
         self.fresh.append((coroutine, sys.exception() is not None, method, subject))
 
-    def find_dropped(self, is_failing: bool) -> UsageError | None:
+    def find_dropped(self, is_failing: Callable[[], bool]) -> UsageError | None:
         """Nothing that follows a dropped one is recorded yet, so the run can continue once the `await` is there."""
         complaint = None
-        if is_failing:
+        self.fresh = [one for one in self.fresh if _is_unbegun(one[0])]
+        if (self.fresh or self.kept) and is_failing():
             self.fresh, self.kept = ([one for one in created if one[1]] for created in (self.fresh, self.kept))
         while self.fresh:
             coroutine, is_of_handler, method, subject = self.fresh.pop()
-            if _is_unbegun(coroutine):
-                reference = weakref.ref(coroutine)
-                del coroutine
-                if (held := reference()) is None:
-                    complaint = _complaint(method, subject)
-                else:
-                    self.kept.append((held, is_of_handler, method, subject))
+            reference = weakref.ref(coroutine)
+            del coroutine
+            if (held := reference()) is None:
+                complaint = _complaint(method, subject)
+            else:
+                self.kept.append((held, is_of_handler, method, subject))
         return complaint
 
     def find_kept(self) -> UsageError | None:

@@ -84,7 +84,8 @@ def test_a_wait_outlasts_a_proxy_that_ends_it_unless_the_cluster_is_down(caller,
 @pytest.mark.parametrize(("fields", "is_marked"), [({}, True), ({"options": SIGNAL}, True), ({"app": LENIENT}, True), ({"remote": True}, False)])
 def test_a_start_names_the_history_format_unless_another_sdk_may_serve_it(caller, address, player, fields, is_marked):
     assert caller(address, "start", player.name, **fields) == player.name
-    assert ("raftoral-format-3" in player.history().history.events[0].workflow_execution_started_event_attributes.header.fields) == is_marked
+    header = player.history().history.events[0].workflow_execution_started_event_attributes.header.fields
+    assert ("raftoral-format-3" in header) == ("raftoral-format-2" in header) == is_marked
 
 
 @needs_raftoral

@@ -69,6 +69,12 @@ def test_a_key_follows_from_the_id_and_without_one_only_the_first_step_has_a_key
     assert Run(LENIENT).keys(gathering(["a", None])) == {"charge#1": by_id("a"), "charge#2": by_place("charge#2")}
 
 
+def test_each_of_the_sdks_own_steps_has_a_key_for_a_middleware():
+    counters = raftoral.App("runs").remote_object("Counter", queue="others")
+    keys = Run().keys(lambda ctx: asyncio.gather(ctx.now(), ctx.now(), ctx.read(counters, "a"), ctx.read(counters, "a")))
+    assert len(keys) == 4 and keys == {place: by_place(place) for place in keys}
+
+
 @pytest.mark.parametrize("rules", [FORMAT_1, FORMAT_2, FORMAT_2_STRICT], ids=lambda rules: str(rules.flags))
 def test_a_stored_run_has_keys_by_position_and_records_no_id(rules):
     run = Run(rules)

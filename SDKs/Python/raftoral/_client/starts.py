@@ -10,7 +10,7 @@ from .._errors import CallError, UsageError
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import TRACE_HEADER
-from .._wire.formats import FORMAT_HEADER
+from .._wire.formats import FORMAT_HEADERS
 from .._wire.messages import duration
 from .._wire.names import ID_IN_USE_REASON, METHOD_HEADER, SEED_HEADER
 from .._wire.object_ids import ID_BYTE_COUNT_MAX, check_text
@@ -41,8 +41,8 @@ def pack_input(function: Target, args: Sequence[object], kwargs: dict[str, Any])
 
 def _write_header(client: Client, function: Target, request: _Request) -> None:
     options = function._options
-    if is_own(function):
-        values.put(None, request.header.fields[FORMAT_HEADER])
+    for name in FORMAT_HEADERS if is_own(function) else ():
+        values.put(None, request.header.fields[name])
     if function._callee:
         values.put(function._callee.method, request.header.fields[METHOD_HEADER])
     elif "id" in options and not options.get("reuse") and "signal" not in options:

@@ -43,6 +43,7 @@ class Calls:
     # The activity type of its steps, if their names have details. Operators see problems grouped by it.
     _type_name: str | None = None
     _id: str | None = None
+    _is_own = False
     _undo: Callable[[Any], object] | None = None
 
     def __init__(self, run: Run, options: StepOptions = _DEFAULTS, name: str | None = None, saga: SagaState | None = None) -> None:
@@ -95,7 +96,9 @@ class Calls:
             await await_cancellation(run)
         name, hint = self._name or step_name(run, body), run.convert(run.rules.result_hint, body, args, kwargs)
         saga = self._saga.admit(name) if self._saga else None
-        step = Step(run, take_place(run, name, self._id), self._type_name or name, (body, args, kwargs))
+        # No code can give an id to the SDK's own steps, and a middleware may read the key of each.
+        is_own = body is now or self._is_own
+        step = Step(run, take_place(run, name, self._id, is_own), self._type_name or name, (body, args, kwargs))
         step.options = self._options
         step.hint = hint
         step.variables = variables

@@ -16,7 +16,7 @@ from .._wire import values
 from .._wire.codec import TRACE_HEADER
 from .._wire.failures import failure_of
 from .._wire.flow_keys import key_attribute, stored_key
-from .._wire.formats import FORMAT_HEADER, has_format_header
+from .._wire.formats import FORMAT_HEADERS, has_format_header
 from .._wire.messages import Duration, command, duration
 from .._wire.names import DELAY_HEADER, HELD_HEADER, KEYS_HEADER, SEED_HEADER, SIGNALS_HEADER
 from . import internals, results
@@ -249,8 +249,8 @@ class Run(RunState):
         values.put(self.key(name), header.fields[KEYS_HEADER])
         if not self.may_have_old_keys:
             values.put(None, header.fields[_NEW_KEYS_HEADER])
-        if is_own:
-            values.put(None, header.fields[FORMAT_HEADER])
+        for format_header in FORMAT_HEADERS if is_own else ():
+            values.put(None, header.fields[format_header])
         if is_awaited and self.held_objects:
             values.put(self.held_objects, header.fields[HELD_HEADER])
         if delay is not None:

@@ -27,7 +27,9 @@ async def read_state(run: Run, objects: ClassDefinition, key: str) -> Any:
     run.check_access()
     object_id(objects.name, key)
     pin_key = run.next_id(name := f"read {objects.name} {key}")
-    data = await Calls(run, _OPTIONS, name)._step(read_object, (key,), {}, None, contextvars.copy_context())
+    calls = Calls(run, _OPTIONS, name)
+    calls._is_own = True
+    data = await calls._step(read_object, (key,), {}, None, contextvars.copy_context())
     try:
         return objects._state.read(pb.Payload.FromString(data), run, pin_key)[0]
     except Exception as error:  # noqa: BLE001

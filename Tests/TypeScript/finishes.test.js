@@ -2,19 +2,13 @@
 
 const assert = require("node:assert/strict");
 const { test } = require("node:test");
-const { hold, holdLines } = require("../../SDKs/TypeScript/dist/wire/held");
+const { Run } = require("../../SDKs/TypeScript/dist/replay/run");
 const { Point, Points } = require("../../SDKs/TypeScript/dist/worker/points");
 
-function heldBy(work) {
-  const lines = [];
-  holdLines(lines);
-  work();
-  holdLines(undefined);
-  return lines;
-}
-
 test("held lines end one beyond their limit", () => {
-  assert.equal(heldBy(() => Array.from({ length: 500 }, () => hold(assert.fail))).length, 101);
+  const run = Object.assign(new Run({ app: {}, logger: { info: assert.fail } }, "run"), { heldLines: [] });
+  for (let count = 0; count < 500; count++) run.logger.info("line");
+  assert.equal(run.heldLines.length, 101);
 });
 
 test("each miss doubles the tasks that a point needs, up to a limit", () => {

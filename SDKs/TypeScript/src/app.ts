@@ -30,8 +30,8 @@ interface FlowOptions<A extends unknown[]> {
 interface Test {
   readonly client: Client;
   readonly connection: Connection;
+  /** Whether it leads a connection that the code under test makes to its own server. */
   takes(settings: Settings, hasAddress: boolean): boolean;
-  replaces(client: Client): boolean;
 }
 
 /** Gives a signal a type, or a schema that checks its value. */
@@ -119,7 +119,6 @@ export class App {
   function(name: string, body: Body, options: Definition["declared"] & FlowOptions<never> = {}): unknown {
     checkNames(options, ["schema", "schedule", "key", "limit", "limitPerKey"]);
     if (!name || typeof body !== "function") throw new UsageError('write app.function("name", async (ctx, input) => …)');
-    if (this.definitions.has(name)) throw new UsageError(`the app '${this.queue}' has two functions '${name}': rename one`);
     this.checkUnused(name);
     const { key, limit, limitPerKey } = options;
     if ((key ?? limitPerKey) !== undefined && typeof key !== "function") {
@@ -257,9 +256,11 @@ export class App {
         "a durable function cannot call the cluster itself: use ctx.child, ctx.startChild, ctx.send, or a step",
       );
     }
-    const test = this.tests.size ? [...this.tests].at(-1) : undefined;
-    if (test && [...this.opened.keys()].some((client) => test.replaces(client))) return test.client;
-    return this.clients.choose(preferred);
+    const tests = [...this.tests];
+    const test = tests.at(-1);
+    // A client may have connected before the test began. That of another test stays.
+    const isReplaced = (client: Client) => !tests.some((one) => one.client === client) && test?.takes(client.settings, true);
+    return test && [...this.opened.keys()].some(isReplaced) ? test.client : this.clients.choose(preferred);
   }
 
   /** @internal */

@@ -81,7 +81,10 @@ export class Mismatch extends UsageError {}
 export class Unstorable extends UsageError {}
 
 /** @internal A stored value does not fit the schema with which it is read. */
-export class Unfit extends UsageError {}
+export class Unfit extends UsageError {
+  /** It is the result of a step, for which the diagnosis has a remedy. */
+  isResult?: boolean;
+}
 
 /** The cluster rejected a request, or did not respond in time. `code` is the gRPC status, such as `NOT_FOUND`. */
 export class CallError extends NamedError {

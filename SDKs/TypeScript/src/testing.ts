@@ -5,13 +5,14 @@ import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
+import { isDeepStrictEqual } from "node:util";
 import type { App } from "./app";
 import { Client } from "./client/client";
 import { disposable } from "./client/disposable";
 import { UsageError } from "./errors";
 import type { Codec, Duration, ServeOptions, Store } from "./options";
 import { replayFile } from "./testing/histories";
-import { Mistakes, Redirect, StrictClient, StrictWorker } from "./testing/strict";
+import { Mistakes, StrictClient, StrictWorker } from "./testing/strict";
 import type { Connection, StepBody } from "./types";
 import { duration } from "./wire/durations";
 import { checkNames, Settings } from "./wire/settings";
@@ -77,10 +78,12 @@ export async function serve(
       await registerNamespace(new Settings(address, given), closers);
     }
     const connections: Connection[] = [];
+    const takes = ({ addresses }: Settings, hasAddress: boolean): boolean =>
+      (options.redirectAll !== false || !hasAddress) && !isDeepStrictEqual(addresses, clients[0].settings.addresses);
     for (const app of [apps].flat()) {
       clients.unshift(new StrictClient(new Settings(address, given), mistakes));
       connections.unshift(await app.open(clients[0], new StrictWorker(app, clients[0], given)));
-      const test = new Redirect(clients[0], connections[0], options.redirectAll ?? true);
+      const test = { client: clients[0], connection: connections[0], takes };
       app.tests.add(test);
       closers.push(() => app.tests.delete(test), connections[0].close);
     }

@@ -8,7 +8,6 @@ import type * as api from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { encodingOf } from "../wire/values";
 import { type Client, codeOf } from "./client";
-import { storedEvents } from "./runs";
 import { REPEAT, Write } from "./writes";
 
 const PAUSE = /^(paused|doubt):([\w-]{1,64}):(\d{1,15}):(.+)$/s;
@@ -74,7 +73,7 @@ export class Pause {
 
   private async storedValues(): Promise<unknown[]> {
     let scheduledId: number | undefined;
-    for await (const event of storedEvents(this.client, this.execution)) {
+    for await (const event of this.client.channel.storedEvents(this.execution)) {
       if (event.activityTaskScheduledEventAttributes.activityId === this.stepId) scheduledId = event.eventId;
       const { scheduledEventId, result } = event.activityTaskCompletedEventAttributes;
       if (scheduledEventId === scheduledId) return LENIENT.unpackAll(await this.client.decoded(result));

@@ -3,11 +3,13 @@
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CallError, UsageError } from "../errors";
+import { USUAL_LIMITS } from "../replay/host";
 import {
   type AnswerOf,
   type CallOptions,
   Channel,
   errorsInDoubt,
+  failBefore,
   type MethodName,
   PASSING_CODES,
   type RequestOf,
@@ -19,7 +21,6 @@ import { offloadReadable } from "../wire/readers";
 import { OBJECT_BYTE_COUNT_MAX } from "../wire/references";
 import {
   EventType,
-  type GetWorkerLimitsResponse,
   type HistoryEvent,
   HistoryEventFilterType,
   type Messages,
@@ -53,6 +54,14 @@ export function codeOf(error: unknown): string {
   return error instanceof CallError ? error.code : "";
 }
 
+/** For `catch`: it turns an error with one of these codes into `undefined`, and throws any other again. */
+export function except(...codes: string[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!codes.includes(codeOf(error))) throw error;
+    return undefined;
+  };
+}
+
 /** Whether the caller reads the large values of this response. */
 function isOutcome(name: MethodName, request: unknown, answer: unknown): boolean {
   if (name === "QueryWorkflow" || name === "UpdateWorkflowExecution" || name === "PollWorkflowExecutionUpdate") return true;
@@ -66,19 +75,7 @@ export class Client {
   readonly channel = new Channel(this.settings);
   readonly identity = `${process.pid}@${hostname()}`;
   worker?: LocalWorker;
-  /** Temporal's server does not tell its limits, so these are its defaults. */
-  limits: GetWorkerLimitsResponse = {
-    historyEvents: 51_200,
-    historyBytes: 50 << 20,
-    payloadBytes: 2 << 20,
-    takesStreams: false,
-    pausesSteps: false,
-    finishesSteps: false,
-    hasObjects: false,
-    compensatesTimeouts: false,
-    delaysChildren: false,
-    findsMistakes: false,
-  };
+  limits = USUAL_LIMITS;
   isRaftoral = false;
   /** Until then, `limits` and `isRaftoral` say nothing about the server. */
   isReady = true;
@@ -100,16 +97,10 @@ export class Client {
   /** Waits until a lazy client knows what its server can do. */
   async ready(signal?: AbortSignal, patience = this.settings.timeout): Promise<void> {
     if (this.isReady) return;
-    try {
-      await this.ask("GetSystemInfo", {}, { patience, signal });
-      const error = await this.learnLimits(patience, signal);
-      signal?.throwIfAborted();
-      if ([...PASSING_CODES, "UNKNOWN", "NOT_FOUND", "UNAUTHENTICATED"].includes(codeOf(error))) throw error;
-    } catch (error) {
-      // The caller's own request has not been sent.
-      if (error instanceof CallError) errorsInDoubt.delete(error);
-      throw error;
-    }
+    await this.ask("GetSystemInfo", {}, { patience, signal }).catch(failBefore);
+    const error = await this.learnLimits(patience, signal);
+    signal?.throwIfAborted();
+    if ([...PASSING_CODES, "UNKNOWN", "NOT_FOUND", "UNAUTHENTICATED"].includes(codeOf(error))) failBefore(error);
     this.isReady = true;
   }
 
@@ -133,34 +124,23 @@ export class Client {
   }
 
   /** Only a fresh answer shows that the server lacks a feature. Without one, it throws the error of the call. */
-  private async offers(feature: "pausesSteps" | "hasObjects", patience: number): Promise<boolean> {
+  async require(feature: "pausesSteps" | "hasObjects", refusal: string, patience: number): Promise<void> {
     const end = performance.now() + Math.min(patience / 2, CATCH_UP_MILLISECONDS);
     while (!this.limits[feature]) {
       const error = await this.learnLimits(Math.min(patience, this.settings.timeout));
-      // The caller's own request has not been sent.
-      if (error instanceof CallError) errorsInDoubt.delete(error);
-      if (error && codeOf(error) !== "UNIMPLEMENTED") throw error;
-      if (this.limits[feature] || error || performance.now() > end) break;
+      if (error && codeOf(error) !== "UNIMPLEMENTED") failBefore(error);
+      if (this.limits[feature]) return;
+      if (error || performance.now() > end) throw new UsageError(refusal);
       await sleep(100);
     }
-    return this.limits[feature];
-  }
-
-  async requireUndo(stepId: string, patience: number): Promise<void> {
-    if (await this.offers("pausesSteps", patience)) return;
-    throw new UsageError(
-      `the step ${stepId} has the option undo, but this server cannot let a compensation wait for its step: ` +
-        "use a Raftoral cluster, or call the saga's undo(…) before the step",
-    );
   }
 
   async requireObjects(user: string, patience = this.settings.timeout): Promise<void> {
     await this.ready();
-    if (await this.offers("hasObjects", patience)) return;
-    throw new UsageError(
+    const refusal =
       `${user} cannot be used, because this server or namespace has no objects: use a Raftoral cluster, ` +
-        "and a namespace without older workflow ids that begin with 'raftoral/object/'",
-    );
+      "and a namespace without older workflow ids that begin with 'raftoral/object/'";
+    await this.require("hasObjects", refusal, patience);
   }
 
   /** None if the key has no state. */
@@ -207,7 +187,7 @@ export class Client {
   seal(name: MethodName, data: Buffer, isInline = false, signal?: AbortSignal): Buffer | Promise<Buffer> {
     if (!isInline && this.channel.transfers.isLarge(data)) {
       const effort = { patience: this.settings.timeout, check: () => signal?.throwIfAborted() };
-      return offloadReadable(this, `${name}Request`, data, effort).then((rest) => this.seal(name, rest, true));
+      return offloadReadable(this.channel, `${name}Request`, data, effort).then((rest) => this.seal(name, rest, true));
     }
     if (!this.settings.codec) return data;
     const type = `${name}Request` as const;

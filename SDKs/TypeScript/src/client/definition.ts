@@ -137,14 +137,14 @@ export class Definition implements DurableFunction<unknown[], unknown> {
       const started = await client.start(request);
       // The server accepts a completion whose state a codec has made too large, and fails the call.
       const shortcut = method && client.settings.codec ? undefined : started.shortcut;
-      if (started.isNew || !chosen.id) return new RunHandle(target, id, client, started.runId, shortcut);
+      if (started.isNew || !chosen.id) return new RunHandle(target, id, { client, runId: started.runId, shortcut });
       runId = started.runId;
     } catch (error) {
       if (codeOf(error) !== "ALREADY_EXISTS") write.fail(error);
       isRefused = isIdInUse(error);
     }
     runId = await join(client, { name, queue, ...given }, id, runId, isRefused).catch(write.failAfterAnswer);
-    return new RunHandle(target, id, client, runId);
+    return new RunHandle(target, id, { client, runId });
   }
 
   private async startWithSignal(
@@ -169,7 +169,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     const run =
       started || known?.execution.runId === runId ? undefined : await findRun(client, id, runId).catch(write.failAfterAnswer);
     if (run) await checkOwner(client, this, run, `${ID_REMEDY}. That run has received the signal`).catch(write.failAfterAnswer);
-    return new RunHandle(this, id, client, runId);
+    return new RunHandle(this, id, { client, runId });
   }
 
   declaration(): Declaration | undefined {

@@ -6,16 +6,9 @@ import { errorOf } from "../wire/failures";
 import { has } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { pauseOf } from "./answers";
-import { type Client, codeOf } from "./client";
+import { type Client, codeOf, except } from "./client";
 import { infoOf } from "./lists";
-import { storedEvents } from "./runs";
-
-const ENDINGS = [
-  ["activityTaskCompletedEventAttributes", "completed"],
-  ["activityTaskFailedEventAttributes", "failed"],
-  ["activityTaskTimedOutEventAttributes", "failed"],
-  ["activityTaskCanceledEventAttributes", "cancelled"],
-] as const;
+import { endOfStep } from "./runs";
 
 export async function describe(client: Client, described: api.DescribeWorkflowExecutionResponse): Promise<RunDescription> {
   const run = described.workflowExecutionInfo;
@@ -36,8 +29,8 @@ function errorText(failure: api.Failure): string {
 async function recordedSteps(client: Client, execution: api.WorkflowExecution, unended: StepInfo["status"]): Promise<StepInfo[]> {
   const steps = new Map<number, StepInfo>();
   const change = (eventId: number, fields: Partial<StepInfo>) => Object.assign(steps.get(eventId) as StepInfo, fields);
-  for await (const event of storedEvents(client, execution)) {
-    const ending = ENDINGS.find(([field]) => has(event, field));
+  for await (const event of client.channel.storedEvents(execution)) {
+    const ending = endOfStep(event);
     if (event.eventType === api.EventType.ACTIVITY_TASK_SCHEDULED) {
       const { activityId: id, activityType } = event.activityTaskScheduledEventAttributes;
       steps.set(event.eventId, { id, name: activityType.name, status: unended, attempt: 1, error: undefined, pause: undefined });
@@ -83,12 +76,7 @@ async function pausedSteps(client: Client, { workflowId, runId }: api.WorkflowEx
 }
 
 async function waitOf(client: Client, runId: string): Promise<WaitInfo | undefined> {
-  let wait: api.RunWait | undefined;
-  try {
-    [wait] = (await client.ask("GetWaits", { runIds: [runId] })).waits;
-  } catch (error) {
-    if (codeOf(error) !== "UNIMPLEMENTED") throw error;
-  }
+  const wait = (await client.ask("GetWaits", { runIds: [runId] }).catch(except("UNIMPLEMENTED")))?.waits[0];
   if (!wait) return undefined;
   const parts = wait.isStuck ? [wait.summary, wait.remedy] : [`It waits for ${wait.summary}.`];
   for (const child of wait.stuckChildren) parts.push(`The child '${child.workflowId}' is stuck:`, child.summary, child.remedy);

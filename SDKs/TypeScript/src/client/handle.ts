@@ -7,13 +7,13 @@ import type { Chunk, Handle, Signal } from "../types";
 import { ending, errorOf } from "../wire/failures";
 import { CHOSEN_ID_HEADER } from "../wire/names";
 import { checkText } from "../wire/object-ids";
-import { decode, has, type Init } from "../wire/protobuf";
+import { decode, has } from "../wire/protobuf";
 import { LENIENT, type Rules, STRICT } from "../wire/rules";
 import * as api from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { put } from "../wire/values";
 import { Pause } from "./answers";
-import { type Client, codeOf } from "./client";
+import { type Client, codeOf, except } from "./client";
 import { describe } from "./descriptions";
 import { infoOf, statusOf } from "./lists";
 import { checkRepetition, otherMethod } from "./repeats";
@@ -68,32 +68,21 @@ export function chosenIdHeader(id: string | undefined, what: string): api.Header
 export class RunHandle implements Handle<unknown> {
   readonly #target: Target;
   readonly #rules: Rules;
-  /** The client that has started the run. */
-  readonly #starter?: Client;
-  readonly #runId: string;
-  /** Has the result if this process completes the run at once. */
-  readonly #shortcut?: Promise<api.Payloads | undefined>;
+  /** The client that has started the run. `shortcut` has the result if this process completes the run at once. */
+  readonly #start?: { client: Client; runId: string; shortcut?: Promise<api.Payloads | undefined> };
 
   constructor(
     target: Target,
     readonly id: string,
-    starter?: Client,
-    runId = "",
-    shortcut?: Promise<api.Payloads | undefined>,
+    start?: { client: Client; runId: string; shortcut?: Promise<api.Payloads | undefined> },
   ) {
     this.#target = target;
     this.#rules = rulesOf(target.app);
-    this.#starter = starter;
-    this.#runId = runId;
-    this.#shortcut = shortcut;
+    this.#start = start;
   }
 
   private client(): Client {
-    return this.#target.app.connected(this.#starter);
-  }
-
-  private execution(): Init<api.WorkflowExecution> {
-    return { workflowId: this.id };
+    return this.#target.app.connected(this.#start?.client);
   }
 
   private packList(args: unknown[], what: string): api.Payloads {
@@ -103,16 +92,16 @@ export class RunHandle implements Handle<unknown> {
 
   async result({ signal }: { signal?: AbortSignal } = {}): Promise<unknown> {
     const client = this.client();
-    const packed = signal ? undefined : await this.#shortcut;
+    const packed = signal ? undefined : await this.#start?.shortcut;
     if (packed) return this.#rules.unpack(packed);
-    const run = this.#runId ? undefined : await this.info(signal);
+    const run = this.#start?.runId ? undefined : await this.info(signal);
     if (run) await checkOwner(client, this.#target, run, OWNER_REMEDY);
     const other = run && this.#target.method && (await otherMethod(client, this.#target.method, run));
     if (other)
       throw new UsageError(
         `the id '${this.id}' belongs to a call of the method '${other}': call handle() on that method instead`,
       );
-    const last = await lastEvent(client, this.id, run?.execution.runId ?? this.#runId, signal);
+    const last = await lastEvent(client, this.id, run?.execution.runId ?? this.#start?.runId ?? "", signal);
     if (last.eventType === api.EventType.WORKFLOW_EXECUTION_COMPLETED)
       return this.#rules.unpack(last.workflowExecutionCompletedEventAttributes.result);
     const type = ENDINGS[last.eventType];
@@ -168,33 +157,23 @@ export class RunHandle implements Handle<unknown> {
     const [name, input] = await packSignal(this.#rules, signal, value);
     const header = chosenIdHeader((options as { id?: string }).id, `the signal ${name}`);
     const { id = randomUUID() } = options as { id?: string };
-    try {
-      await client.ask("SignalWorkflowExecution", {
-        workflowExecution: this.execution(),
-        signalName: name,
-        input,
-        requestId: id,
-        header,
-      });
-    } catch (error) {
+    const request = { workflowExecution: { workflowId: this.id }, signalName: name, input, requestId: id, header };
+    await client.ask("SignalWorkflowExecution", request).catch((error) => {
       const write = new Write(`the signal '${name}' to`, this.id, header ? REPEAT : CHECK_FIRST);
-      await checkRepetition(client, this.id, { id, name, input }, error).catch(write.fail);
-    }
+      return checkRepetition(client, this.id, { id, name, input }, error).catch(write.fail);
+    });
   }
 
   async cancel(): Promise<void> {
     // A call is repeated if its answer is lost (RFC 9113 §8.7). The first run's id keeps it from a later start of this id.
-    const request = { workflowExecution: this.execution(), firstExecutionRunId: (await this.info()).firstRunId };
-    try {
-      await this.client().ask("RequestCancelWorkflowExecution", { ...request, requestId: randomUUID() });
-    } catch (error) {
-      if (codeOf(error) !== "NOT_FOUND") new Write("the cancellation of", this.id, REPEAT).fail(error);
-    }
+    const request = { workflowExecution: { workflowId: this.id }, firstExecutionRunId: (await this.info()).firstRunId };
+    const call = this.client().ask("RequestCancelWorkflowExecution", { ...request, requestId: randomUUID() });
+    await call.catch(except("NOT_FOUND")).catch(new Write("the cancellation of", this.id, REPEAT).fail);
   }
 
   async terminate(reason = ""): Promise<void> {
     const [client, run] = [this.client(), await this.info()];
-    const request = { workflowExecution: this.execution(), firstExecutionRunId: run.firstRunId, reason };
+    const request = { workflowExecution: { workflowId: this.id }, firstExecutionRunId: run.firstRunId, reason };
     try {
       await client.ask("TerminateWorkflowExecution", request);
     } catch (error) {
@@ -209,7 +188,7 @@ export class RunHandle implements Handle<unknown> {
   async query<T>(name: string, args: unknown[] = []): Promise<T> {
     const query = { queryType: name, queryArgs: this.packList(args, `the query ${name}`) };
     const client = this.client();
-    const answer = await client.ask("QueryWorkflow", { execution: this.execution(), query });
+    const answer = await client.ask("QueryWorkflow", { execution: { workflowId: this.id }, query });
     // The request has no condition for a rejection, so only a pause causes one.
     if (has(answer, "queryRejected")) {
       const message = `'${this.id}' is paused, so it cannot answer queries: continue it with 'raftoral workflow unpause'`;
@@ -228,7 +207,7 @@ export class RunHandle implements Handle<unknown> {
       input: { name, args: input, header: chosenIdHeader(options.id, what) },
     };
     await client.ready(signal);
-    const data = client.encode(method, { workflowExecution: this.execution(), request: update, waitPolicy });
+    const data = client.encode(method, { workflowExecution: { workflowId: this.id }, request: update, waitPolicy });
     const request = decode(`${method}Request`, await client.seal(method, data, false, signal));
     const write = new Write(`the update '${name}' of`, this.id, `${REPEAT} with '${id}' as its \`id\``);
     let answer: Pick<api.UpdateWorkflowExecutionResponse, "outcome" | "stage" | "updateRef"> | undefined;
@@ -250,6 +229,6 @@ export class RunHandle implements Handle<unknown> {
   }
 
   async *stream({ after, signal }: { after?: string; signal?: AbortSignal } = {}): AsyncGenerator<Chunk, void, undefined> {
-    yield* readStream(this.client(), this.id, after || `${this.#runId}:0:0`, signal);
+    yield* readStream(this.client(), this.id, after || `${this.#start?.runId ?? ""}:0:0`, signal);
   }
 }

@@ -2,18 +2,26 @@
 
 import { IdInUse, UsageError } from "../errors";
 import { calledKey } from "../wire/object-ids";
+import { has } from "../wire/protobuf";
 import * as api from "../wire/schema";
-import { type Client, codeOf } from "./client";
+import { type Client, except } from "./client";
 
-const UNREADABLE_CODES = ["NOT_FOUND", "PERMISSION_DENIED"];
+const unreadable = except("NOT_FOUND", "PERMISSION_DENIED");
+const STEP_ENDS = [
+  ["activityTaskCompletedEventAttributes", "completed"],
+  ["activityTaskFailedEventAttributes", "failed"],
+  ["activityTaskTimedOutEventAttributes", "failed"],
+  ["activityTaskCanceledEventAttributes", "cancelled"],
+] as const;
+
+/** The field of this event and the step's status, if the event ends a step. */
+export function endOfStep(event: api.HistoryEvent): (typeof STEP_ENDS)[number] | undefined {
+  return STEP_ENDS.find(([field]) => has(event, field));
+}
 
 /** Returns nothing if there is none, or if the caller may start runs but not read them. */
 export async function findRun(client: Client, id: string, runId = ""): Promise<api.WorkflowExecutionInfo | undefined> {
-  try {
-    return (await client.describe(id, runId)).workflowExecutionInfo;
-  } catch (error) {
-    if (!UNREADABLE_CODES.includes(codeOf(error))) throw error;
-  }
+  return (await client.describe(id, runId).catch(unreadable))?.workflowExecutionInfo;
 }
 
 /** Refuses the run of another function. A Temporal workflow may continue as another, so its first run counts, too. */
@@ -59,21 +67,6 @@ export async function lastEvent(client: Client, id: string, runId: string, signa
   }
 }
 
-/** The history so far. Its values stay encoded, so the reader needs no codec, and fetches no large values. */
-export async function* storedEvents(
-  client: Client,
-  execution: api.WorkflowExecution,
-  maximumPageSize?: number,
-): AsyncGenerator<api.HistoryEvent, void, undefined> {
-  const name = "GetWorkflowExecutionHistory";
-  let nextPageToken: Buffer | undefined;
-  do {
-    const page = await client.channel.send(name, client.encode(name, { execution, nextPageToken, maximumPageSize }));
-    yield* page.history.events;
-    nextPageToken = page.nextPageToken;
-  } while (nextPageToken.length);
-}
-
 /** Like `findRun`, for one of `storedEvents`. */
 export async function findEvent(
   client: Client,
@@ -82,9 +75,9 @@ export async function findEvent(
   eventId: number,
 ): Promise<api.HistoryEvent | undefined> {
   try {
-    for await (const event of storedEvents(client, { workflowId: id, runId }, eventId))
+    for await (const event of client.channel.storedEvents({ workflowId: id, runId }, eventId))
       if (event.eventId === eventId) return event;
   } catch (error) {
-    if (!UNREADABLE_CODES.includes(codeOf(error))) throw error;
+    return unreadable(error);
   }
 }

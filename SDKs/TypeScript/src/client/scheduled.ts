@@ -7,15 +7,16 @@ import type { StartOptions } from "../options";
 import type { ScheduleHandle } from "../runs";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
-import { type Client, codeOf } from "./client";
+import { type Client, codeOf, except } from "./client";
 import type { Target } from "./handle";
-import { checkCron, specOf } from "./schedules";
+import { checkCron, replaceSchedule, specOf } from "./schedules";
 import { REPEAT, Write } from "./writes";
 
 // How often one call tries to replace a schedule that others change at the same time.
 const REPLACEMENT_COUNT_MAX = 20;
 // The longest random pause grows by this with each try.
 const BACKOFF_MILLISECONDS = 50;
+const unlessMissing = except("NOT_FOUND");
 
 /** Refuses the schedule of another function. The arguments stay encoded. */
 async function describe(client: Client, { name, queue }: Target, scheduleId: string): Promise<api.DescribeScheduleResponse> {
@@ -28,12 +29,6 @@ async function describe(client: Client, { name, queue }: Target, scheduleId: str
   );
 }
 
-function unlessMissing(error: unknown): undefined {
-  if (codeOf(error) !== "NOT_FOUND") throw error;
-  return undefined;
-}
-
-/** A schedule that exists keeps its pause and its policies. */
 export async function setSchedule(
   client: Client,
   target: Target & { readonly chosen: StartOptions },
@@ -51,7 +46,9 @@ export async function setSchedule(
   const schedule = { spec: specOf(when), action: { startWorkflow } };
   for (let count = 1; ; count++) {
     try {
-      await store(client, target, id, schedule);
+      const known = await describe(client, target, id).catch(unlessMissing);
+      if (known) await replaceSchedule(client, id, known, schedule);
+      else await client.ask("CreateSchedule", { scheduleId: id, schedule, requestId: randomUUID() });
       return new Scheduled(target, id, client);
     } catch (error) {
       const isRace = ["ALREADY_EXISTS", "NOT_FOUND", "FAILED_PRECONDITION"].includes(codeOf(error));
@@ -59,19 +56,6 @@ export async function setSchedule(
     }
     await sleep(Math.random() * count * BACKOFF_MILLISECONDS);
   }
-}
-
-async function store(client: Client, target: Target, scheduleId: string, schedule: Init<api.Schedule>): Promise<unknown> {
-  const fields = { scheduleId, requestId: randomUUID() };
-  const known = await describe(client, target, scheduleId).catch(unlessMissing);
-  if (!known) return client.ask("CreateSchedule", { ...fields, schedule });
-  const { state, policies } = known.schedule;
-  // Without the token, the update could undo a pause that came after the read.
-  return client.ask("UpdateSchedule", {
-    ...fields,
-    schedule: { ...schedule, state, policies },
-    conflictToken: known.conflictToken,
-  });
 }
 
 export class Scheduled implements ScheduleHandle {

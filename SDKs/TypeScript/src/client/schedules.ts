@@ -65,6 +65,14 @@ export function specOf(when: string | number): Init<api.ScheduleSpec> {
   return /[ @]/.test(String(when)) ? { cronString: [String(when)] } : { interval: [{ interval: duration(when as Duration) }] };
 }
 
+/** The schedule keeps its pause and its policies. */
+export function replaceSchedule(client: Client, id: string, known: api.DescribeScheduleResponse, schedule: Init<api.Schedule>) {
+  const { state, policies } = known.schedule;
+  // Without the token, the update could undo a pause that came after the read.
+  const request = { scheduleId: id, requestId: randomUUID(), conflictToken: known.conflictToken };
+  return client.ask("UpdateSchedule", { ...request, schedule: { ...schedule, state, policies } });
+}
+
 /** An operator's changes stay until the declaration changes, and a pause stays even then. */
 async function declareSchedule(client: Client, { scheduleId, when, start }: Declaration): Promise<void> {
   const key = start.searchAttributes && storedKey(start.searchAttributes as api.SearchAttributes);
@@ -79,12 +87,9 @@ async function declareSchedule(client: Client, { scheduleId, when, start }: Decl
   } catch (error) {
     if (codeOf(error) === "PERMISSION_DENIED") return checkSchedule(client, scheduleId, declared);
     if (codeOf(error) !== "ALREADY_EXISTS") throw error;
-    const { schedule: known, conflictToken } = await client.ask("DescribeSchedule", { scheduleId });
-    if (isDeclared(known, declared)) return;
-    const { state, policies } = known;
-    // Without the token, the update could undo a pause that came after the read.
-    const request = { scheduleId, schedule: { ...schedule, state, policies }, requestId: randomUUID(), conflictToken };
-    await client.ask("UpdateSchedule", request).catch((refusal) => {
+    const known = await client.ask("DescribeSchedule", { scheduleId });
+    if (isDeclared(known.schedule, declared)) return;
+    await replaceSchedule(client, scheduleId, known, schedule).catch((refusal) => {
       throw codeOf(refusal) === "FAILED_PRECONDITION" ? new CallError("ABORTED", "it was changed at the same time") : refusal;
     });
   }

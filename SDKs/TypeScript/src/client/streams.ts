@@ -10,7 +10,7 @@ import { BATCH_COUNT_MARK, REWOUND_REASON, STREAM_SIGNAL } from "../wire/names";
 import { LENIENT } from "../wire/rules";
 import { EventType, type HistoryEvent, type Payload, WorkflowTaskFailedCause } from "../wire/schema";
 import type { Client } from "./client";
-import { nextRunId, successor } from "./runs";
+import { endOfStep, nextRunId, successor } from "./runs";
 
 // How often one reader starts again because the cluster has lost what it had read. Then it gets the error.
 const REWIND_COUNT_MAX = 10;
@@ -44,16 +44,6 @@ function parse([label, content]: Payload[]): Batch | undefined {
 function isAfter(one: number[], other: number[]): boolean {
   const index = one.findIndex((part, index) => part !== other[index]);
   return one[index] > other[index];
-}
-
-/** The event that has scheduled the step which this one ends, or 0. */
-function endedStep(event: HistoryEvent): number {
-  return (
-    event.activityTaskCompletedEventAttributes.scheduledEventId ||
-    event.activityTaskFailedEventAttributes.scheduledEventId ||
-    event.activityTaskTimedOutEventAttributes.scheduledEventId ||
-    event.activityTaskCanceledEventAttributes.scheduledEventId
-  );
 }
 
 /** Reads the history of one run. */
@@ -96,6 +86,7 @@ class Reader {
   read(event: HistoryEvent): Part[] {
     const signal = event.workflowExecutionSignaledEventAttributes;
     if (signal.signalName === STREAM_SIGNAL) return this.readBatch(parse(signal.input.payloads));
+    const [end] = endOfStep(event) ?? [];
     if (event.eventType === EventType.ACTIVITY_TASK_SCHEDULED) {
       this.steps.set(event.eventId, event.activityTaskScheduledEventAttributes.activityId);
       this.open.add(event.activityTaskScheduledEventAttributes.activityId);
@@ -104,8 +95,8 @@ class Reader {
       const { scheduledEventId, attempt } = event.activityTaskStartedEventAttributes;
       const step = this.steps.get(scheduledEventId) ?? "";
       if (this.positions.get(step)?.[1] !== attempt) return this.restart([step]);
-    } else if (endedStep(event)) {
-      const step = this.steps.get(endedStep(event)) ?? "";
+    } else if (end) {
+      const step = this.steps.get(event[end].scheduledEventId) ?? "";
       this.open.delete(step);
       return this.checkEnd(step, event.activityTaskCompletedEventAttributes.identity);
     } else if (event.workflowTaskFailedEventAttributes.cause === WorkflowTaskFailedCause.RESET_WORKFLOW) {

@@ -8,9 +8,9 @@ import { milliseconds } from "../wire/durations";
 import type { Model } from "../wire/models";
 import { DELAY_HEADER } from "../wire/names";
 import { checkKey } from "../wire/object-ids";
-import { CommandType, ParentClosePolicy } from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { put, sizeOf } from "../wire/values";
+import { command } from "./commands";
 import type { Startable } from "./host";
 import { digest, uuid5 } from "./ids";
 import { Batches } from "./maps/batches";
@@ -39,37 +39,10 @@ type Options = StepOptions & { schema?: Schema<unknown> };
 
 type Call = Exclude<keyof Context, "id" | "logger" | "isReplaying" | "shouldContinueAsNew">;
 
-/** Whether each call returns a promise. */
-const WAITS: Record<Call, boolean> = {
-  step: true,
-  activity: true,
-  child: true,
-  startChild: true,
-  map: true,
-  read: true,
-  sleep: true,
-  until: true,
-  receive: true,
-  send: true,
-  cancel: true,
-  race: true,
-  saga: true,
-  cleanUp: true,
-  waitForUpdates: true,
-  now: true,
-  undo: false,
-  undoCall: false,
-  throwIfCancelled: false,
-  onQuery: false,
-  onUpdate: false,
-  random: false,
-  uuid: false,
-  patched: false,
-  deprecatePatch: false,
-  setAttributes: false,
-  setProgress: false,
-  continueAsNew: false,
-};
+/** The calls that return no promise. Like all others, these belong to a block. */
+const BLOCK_CALLS: Call[] = ["undo", "undoCall", "throwIfCancelled"];
+/** These belong to the run. */
+const RUN_CALLS = "onQuery onUpdate random uuid patched deprecatePatch setAttributes setProgress continueAsNew".split(" ");
 
 /** A bundle may have two copies of this package, so the class does not decide. */
 function isStartable(fn: unknown): fn is Startable {
@@ -97,9 +70,11 @@ class RunContext implements Context {
   static {
     // biome-ignore lint/complexity/noThisInStatic: in a bundle of esbuild 0.17, the class has no name yet.
     const { prototype } = this;
-    for (const [name, waits] of Object.entries(WAITS) as [Call, boolean][]) {
-      const method = prototype[name] as Handler;
-      const isOwned = waits || name === "undo" || name === "undoCall" || name === "throwIfCancelled";
+    for (const name of Object.getOwnPropertyNames(prototype) as Call[]) {
+      const method: Handler | undefined = Object.getOwnPropertyDescriptor(prototype, name)?.value;
+      if (!method || method === prototype.constructor) continue;
+      const isOwned = !RUN_CALLS.includes(name);
+      const waits = isOwned && !BLOCK_CALLS.includes(name);
       Object.defineProperty(prototype, name, {
         get(this: RunContext): Handler | undefined {
           this.#bound[name] ??= (...args) =>
@@ -193,13 +168,7 @@ class RunContext implements Context {
       isAwaited,
     );
     if (delay) header.fields[DELAY_HEADER] = delayOf(delay);
-    const parentClosePolicy = isAwaited ? ParentClosePolicy.REQUEST_CANCEL : ParentClosePolicy.ABANDON;
-    const fields = fn.startFields(id, input, reuse, run.childKey(fn, args));
-    const child = new Child(run, control, {
-      commandType: CommandType.START_CHILD_WORKFLOW_EXECUTION,
-      startChildWorkflowExecutionCommandAttributes: { ...fields, control, header, parentClosePolicy },
-    });
-    return Object.assign(child, { isAwaited, inputByteCount: sizeOf(input) }).promise;
+    return new Child(run, control, isAwaited, { ...fn.startFields(id, input, reuse, run.childKey(fn, args)), header }).promise;
   }
 
   map(fn: unknown, items: Iterable<unknown>, options: { limit: number }): Promise<never> {
@@ -253,10 +222,8 @@ class RunContext implements Context {
     const signalName = typeof signal === "string" ? signal : signal.name;
     const control = this.#run.nextId(`signal ${signalName}`);
     const input = this.#run.store([value], `the signal ${signalName}`);
-    const sending = new Operation(this.#run, control, {
-      commandType: CommandType.SIGNAL_EXTERNAL_WORKFLOW_EXECUTION,
-      signalExternalWorkflowExecutionCommandAttributes: { execution: { workflowId: id }, signalName, input, control },
-    });
+    const attributes = { execution: { workflowId: id }, signalName, input, control };
+    const sending = new Operation(this.#run, control, command("signalExternalWorkflowExecution", attributes));
     sending.inputByteCount = sizeOf(input);
     return sending.promise;
   }
@@ -356,10 +323,9 @@ class RunContext implements Context {
       else run.attributes[name] = payload;
     }
     if (run.isReplaying || !entries.length) return;
-    run.notes.push({
-      commandType: CommandType.UPSERT_WORKFLOW_SEARCH_ATTRIBUTES,
-      upsertWorkflowSearchAttributesCommandAttributes: { searchAttributes: { indexedFields: Object.fromEntries(entries) } },
-    });
+    run.notes.push(
+      command("upsertWorkflowSearchAttributes", { searchAttributes: { indexedFields: Object.fromEntries(entries) } }),
+    );
   }
 
   setProgress(progress: unknown): void {

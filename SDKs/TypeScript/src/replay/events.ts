@@ -6,6 +6,7 @@ import { MAP_NAME, PAUSE_SOURCE, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL } from "
 import { isCallId } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
+import { constantName } from "../wire/settings";
 import { newContext } from "./context";
 import { recordedId } from "./ids";
 import { batchFunction } from "./maps/batch";
@@ -43,12 +44,8 @@ function withdrawn(run: Run, operation: Operation | undefined, eventId: number):
 }
 
 function stepFailed(run: Run, event: Init<api.ActivityTaskFailedEventAttributes>): void {
-  const {
-    scheduledEventId = 0,
-    startedEventId,
-    retryState,
-    failure: cause = ending("Cancelled", "the step was cancelled"),
-  } = event;
+  const { scheduledEventId = 0, startedEventId, retryState } = event;
+  const cause = event.failure ?? ending("Cancelled", "the step was cancelled");
   const step = ended<Activity>(run, scheduledEventId);
   if (cause.source === PAUSE_SOURCE && run.rules.stallsOnMistakes) {
     run.refuse(
@@ -85,13 +82,23 @@ function childFailed(
   const child = ended<Child>(run, event.initiatedEventId ?? 0);
   const failure = { message: `child ${child?.workflowId} failed`, cause, childWorkflowExecutionFailureInfo: event };
   const error = child && errorOf(RunFailed, child.workflowId, failure, run.rules);
-  if (refusal === api.StartChildWorkflowExecutionFailedCause.WORKFLOW_ALREADY_EXISTS) child?.noteUsedId();
-  if (refusal !== undefined) child?.noteRefusal(error);
+  if (refusal !== undefined)
+    child?.noteRefusal(error, refusal === api.StartChildWorkflowExecutionFailedCause.WORKFLOW_ALREADY_EXISTS);
   else child?.end(undefined, error);
 }
 
 function words(cause = "an unknown cause"): string {
   return cause.toLowerCase().replaceAll("_", " ");
+}
+
+function undelivered(
+  operation: Operation | undefined,
+  { workflowId }: api.WorkflowExecution,
+  what: string,
+  cause?: string,
+): void {
+  const failure = ending("NotDelivered", `'${workflowId}' has not got ${what}: ${words(cause)}`);
+  operation?.end(undefined, errorOf(StepFailed, operation.id, failure));
 }
 
 type Handlers = {
@@ -144,11 +151,13 @@ const HANDLERS: Handlers = {
 
   signalExternalWorkflowExecutionInitiated: (run, event, id) => match(run, event.control, id),
   externalWorkflowExecutionSignaled: (run, event) => ended(run, event.initiatedEventId)?.end(),
-  signalExternalWorkflowExecutionFailed(run, event) {
-    const sending = ended(run, event.initiatedEventId);
-    const reason = words(api.SignalExternalWorkflowExecutionFailedCause[event.cause]);
-    const failure = ending("NotDelivered", `'${event.workflowExecution.workflowId}' has not got the signal: ${reason}`);
-    sending?.end(undefined, errorOf(StepFailed, sending.id, failure));
+  signalExternalWorkflowExecutionFailed(run, { initiatedEventId, workflowExecution, cause }) {
+    undelivered(
+      ended(run, initiatedEventId),
+      workflowExecution,
+      "the signal",
+      api.SignalExternalWorkflowExecutionFailedCause[cause],
+    );
   },
 
   startChildWorkflowExecutionInitiated(run, event, id) {
@@ -180,12 +189,12 @@ const HANDLERS: Handlers = {
     const isMissing = event.cause === api.CancelExternalWorkflowExecutionFailedCause.EXTERNAL_WORKFLOW_EXECUTION_NOT_FOUND;
     // A state may keep the id of a delayed call for longer than the server keeps the ended call.
     if (isMissing && isCallId(event.workflowExecution.workflowId)) return request?.end();
-    const reason = words(api.CancelExternalWorkflowExecutionFailedCause[event.cause]);
-    const failure = ending(
-      "NotDelivered",
-      `'${event.workflowExecution.workflowId}' has not got the request to cancel: ${reason}`,
+    undelivered(
+      request,
+      event.workflowExecution,
+      "the request to cancel",
+      api.CancelExternalWorkflowExecutionFailedCause[event.cause],
     );
-    request?.end(undefined, errorOf(StepFailed, request.id, failure));
   },
 
   workflowExecutionUpdateAdmitted: (run, event, id) => run.ownUpdates().admit(event.request, id),
@@ -195,7 +204,7 @@ const HANDLERS: Handlers = {
 
 const BY_TYPE: (((run: Run, event: api.HistoryEvent) => void) | undefined)[] = [];
 for (const [name, handle] of Object.entries(HANDLERS)) {
-  const type = api.EventType[name.replace(/[A-Z]/g, "_$&").toUpperCase() as keyof typeof api.EventType];
+  const type = api.EventType[constantName(name) as keyof typeof api.EventType];
   const field = `${name}EventAttributes` as keyof api.HistoryEvent;
   BY_TYPE[type] = (run, event) => handle(run, event[field] as never, event.eventId);
 }

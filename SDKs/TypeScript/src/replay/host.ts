@@ -3,7 +3,7 @@
 import type { CallOptions, Logger, Schema, StartOptions } from "../options";
 import type { Context } from "../types";
 import type { Model } from "../wire/models";
-import type { Init } from "../wire/protobuf";
+import { decode, type Init } from "../wire/protobuf";
 import type { Payload, Payloads, StartWorkflowExecutionRequest } from "../wire/schema";
 
 /** What `app.function` or `app.remote` returns. Only the former has a body. */
@@ -32,11 +32,9 @@ export interface Callable {
   callFields(id: string, input: Payloads): Init<StartWorkflowExecutionRequest>;
 }
 
-export interface Limits {
-  historyEvents: number;
-  historyBytes: number;
-  payloadBytes: number;
-}
+/** Temporal's server does not tell its limits, so these are its defaults. It has none of the abilities. */
+export const USUAL_LIMITS = decode("GetWorkerLimitsResponse", Buffer.of());
+Object.assign(USUAL_LIMITS, { historyEvents: 51_200, historyBytes: 50 << 20, payloadBytes: 2 << 20 });
 
 /** What only some servers do. */
 export type Ability = "pausesSteps" | "compensatesTimeouts" | "delaysChildren";
@@ -54,7 +52,8 @@ export interface Host {
   };
   readonly logger: Logger;
   readonly client?: {
-    readonly limits: Limits & Record<Ability, boolean>;
+    readonly limits: typeof USUAL_LIMITS;
+    readonly settings: { readonly store?: object };
     learnLimits(): unknown;
     readState(className: string, key: string): Promise<Payload | undefined>;
   };

@@ -9,31 +9,76 @@ import type { ResultKind } from "./room";
 import { findsRejections } from "./runtime";
 
 /** A scope, as its operations and the scopes within it see it. */
-export interface Branch {
-  readonly run: Owner;
-  readonly parent: Branch | undefined;
+export class Branch {
+  readonly moment = this.run.moment;
   /** Where it was begun or registered. Handlers and clean-ups have no parent, because they outlast that scope. */
-  readonly origin: Branch | undefined;
+  origin: Branch | undefined = this.parent;
+  updateId: string | undefined = this.parent?.updateId;
   /** Within a clean-up, which no cancellation from outside reaches. */
-  readonly isShielded: boolean;
-  readonly moment: number;
-  readonly hasEnded: boolean;
-  readonly updateId: string | undefined;
-  readonly isCancelled: boolean;
+  isShielded: boolean = this.parent?.isShielded ?? false;
+  isCancelled = false;
   /** The first request to cancel its operations. */
   request?: Cancellation;
-  isClosed(): boolean;
-  isCancelledAbove(): boolean;
+  hasEnded = false;
+  /** A call of an object has completed within it. */
+  hasCalled = false;
+  /** Such a call has completed after the scope was stopped. */
+  hasCalledLate = false;
+  /** A call has completed within it, or a saga with compensations has ended. No cancellation undoes these. */
+  hasEffect = false;
+  protected hasStopped = false;
+  /** Only the loser of a race has one. */
+  protected loss?: "untold" | "told";
+
+  constructor(
+    readonly run: Owner,
+    readonly parent: Branch | undefined,
+  ) {}
+
+  /** Then it cancels whatever its code still begins. */
+  isClosed(): boolean {
+    return this.hasStopped || this.loss !== undefined || (this.parent?.isClosed() ?? false);
+  }
+
   /** Whether it is within the loser of a race, whose code has got `Cancelled`. */
-  knowsItsLoss(): boolean;
+  knowsItsLoss(): boolean {
+    return this.loss === "told" || (this.parent?.knowsItsLoss() ?? false);
+  }
+
   /** Says that its code gets `Cancelled`. */
-  noteCancelled(): void;
+  noteCancelled(): void {
+    this.loss &&= "told";
+    this.parent?.noteCancelled();
+  }
+
   /** Says that its code gets the result of a call of an object. */
-  noteCall(): void;
+  noteCall(): void {
+    this.hasCalled = true;
+    this.hasCalledLate ||= this.isCancelled;
+    this.hasEffect = true;
+    this.parent?.noteCall();
+  }
+
+  noteEffect(): void {
+    this.hasEffect = true;
+    this.parent?.noteEffect();
+  }
+
+  /** Whether a cancellation of the run or of an enclosing scope has arrived. */
+  isCancelledAbove(): boolean {
+    if (this.parent) return this.parent.isCancelled || this.parent.isCancelledAbove();
+    return this.run.isCancelRequested && !this.isShielded;
+  }
+
+  contains(other: Branch | undefined): boolean {
+    return other !== undefined && (other === this || this.contains(other.parent));
+  }
 }
 
 /** A run, as its operations see it. */
 export interface Owner {
+  readonly moment: number;
+  readonly isCancelRequested: boolean;
   readonly open: Map<string, Operation>;
   readonly unsent: Set<Operation>;
   readonly unwanted: Set<Operation>;

@@ -7,18 +7,13 @@ import type { StepBody } from "../types";
 import { duration, lengthOf, milliseconds } from "../wire/durations";
 import { STEP_ID_KEY, TICKET_ENCODING, UNDOES_KEY } from "../wire/names";
 import type { Init } from "../wire/protobuf";
-import {
-  type Command,
-  CommandType,
-  type Header,
-  type Payload,
-  type Payloads,
-  type ScheduleActivityTaskCommandAttributes,
-} from "../wire/schema";
+import { type Command, type Header, ParentClosePolicy, type Payload, type Payloads } from "../wire/schema";
 import { checkNames } from "../wire/settings";
-import { bytesOf, labelled, put } from "../wire/values";
+import { bytesOf, labelled, put, sizeOf } from "../wire/values";
 import type { Cancellation } from "./cancellations";
+import { command } from "./commands";
 import { recordedId, type StepIdentity, storable } from "./ids";
+import type { Start } from "./maps/messages";
 import { type Branch, Operation } from "./operation";
 import { type Policy, policyOf } from "./policies";
 import type { RunState } from "./state";
@@ -66,7 +61,7 @@ export function isWithinSaga(scope: Branch | undefined): boolean {
 /** An activity of a Temporal worker, or a step. */
 export class Activity extends Operation {
   declare readonly run: RunState;
-  readonly attributes: Init<ScheduleActivityTaskCommandAttributes> & { shared: Policy };
+  readonly attributes: Policy["fields"] & { shared: Policy };
   readonly resultKind = "activity";
   readonly choosesPause: boolean;
 
@@ -94,16 +89,13 @@ export class Activity extends Operation {
       shared: policyOf({ attempts, timeout, backoff, backoffMax, lease, queue, onMaxAttempts, hasOwnTimeout }),
       requestEagerExecution: false,
     };
-    super(run, id, { commandType: CommandType.SCHEDULE_ACTIVITY_TASK, scheduleActivityTaskCommandAttributes: attributes });
+    super(run, id, command("scheduleActivityTask", attributes));
     this.attributes = attributes;
     this.choosesPause = onMaxAttempts === "pause";
   }
 
   withdrawal(): Init<Command> {
-    return {
-      commandType: CommandType.REQUEST_CANCEL_ACTIVITY_TASK,
-      requestCancelActivityTaskCommandAttributes: { scheduledEventId: this.eventId },
-    };
+    return command("requestCancelActivityTask", { scheduledEventId: this.eventId });
   }
 }
 
@@ -191,9 +183,18 @@ export function delayOf(delay: Duration): Payload {
 
 export class Child extends Operation {
   readonly resultKind = "child";
-  workflowId = "";
-  isAwaited = true;
+  readonly isAwaited: boolean;
+  workflowId: string;
   isStarted = false;
+
+  /** Without `start` it has no command, and its caller ends it. */
+  constructor(run: RunState, control: string, isAwaited: boolean, start?: Start) {
+    const parentClosePolicy = isAwaited ? ParentClosePolicy.REQUEST_CANCEL : ParentClosePolicy.ABANDON;
+    super(run, control, start && command("startChildWorkflowExecution", { ...start, control, parentClosePolicy }));
+    this.isAwaited = isAwaited;
+    this.workflowId = start?.workflowId ?? "";
+    if (start) this.inputByteCount = sizeOf(start.input as Payloads);
+  }
 
   noteRecord(workflowId: string, _header: Header): void {
     this.workflowId = workflowId;
@@ -203,23 +204,17 @@ export class Child extends Operation {
     this.isStarted = true;
   }
 
-  /** This is why the start is about to be refused. */
-  noteUsedId(): void {}
-
-  noteRefusal(error: unknown): void {
+  noteRefusal(error: unknown, _isIdUsed: boolean): void {
     this.end(undefined, error);
   }
 
   withdrawal(): Init<Command> | undefined {
     if (!this.isStarted) return undefined;
-    return {
-      commandType: CommandType.REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION,
-      requestCancelExternalWorkflowExecutionCommandAttributes: {
-        workflowId: this.workflowId,
-        control: this.id,
-        childWorkflowOnly: true,
-      },
-    };
+    return command("requestCancelExternalWorkflowExecution", {
+      workflowId: this.workflowId,
+      control: this.id,
+      childWorkflowOnly: true,
+    });
   }
 }
 
@@ -229,10 +224,7 @@ export class CancelRequest extends Operation {
 
   constructor(run: RunState, workflowId: string) {
     const control = storable(run.nextId(CancelRequest.PREFIX + workflowId));
-    super(run, control, {
-      commandType: CommandType.REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION,
-      requestCancelExternalWorkflowExecutionCommandAttributes: { workflowId, control },
-    });
+    super(run, control, command("requestCancelExternalWorkflowExecution", { workflowId, control }));
   }
 }
 
@@ -254,7 +246,7 @@ export class Wait extends Operation {
   ) {
     const id = storable(run.nextId(purpose));
     const timer = span === undefined ? undefined : { timerId: id, startToFireTimeout: duration(span) };
-    super(run, id, timer && { commandType: CommandType.START_TIMER, startTimerCommandAttributes: timer });
+    super(run, id, timer && command("startTimer", timer));
     this.span = timer ? lengthOf(timer.startToFireTimeout) : Infinity;
   }
 
@@ -265,7 +257,7 @@ export class Wait extends Operation {
   }
 
   withdrawal(): Init<Command> {
-    return { commandType: CommandType.CANCEL_TIMER, cancelTimerCommandAttributes: { timerId: this.id } };
+    return command("cancelTimer", { timerId: this.id });
   }
 
   end(value?: unknown, error?: unknown): void {

@@ -2,7 +2,7 @@
 
 import { Mismatch } from "../errors";
 import { pack } from "../wire/values";
-import { marker, PATCH_MARKER } from "./markers";
+import { marker, PATCH_MARKER } from "./commands";
 import type { RunState } from "./state";
 
 export interface PatchRecord {

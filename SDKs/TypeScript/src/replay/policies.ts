@@ -8,6 +8,7 @@ import type { ScheduleActivityTaskCommandAttributes } from "../wire/schema";
 
 // Options may come from data.
 const POLICY_COUNT_MAX = 32;
+const NAMES = ["attempts", "timeout", "backoff", "backoffMax", "lease", "queue", "onMaxAttempts", "hasOwnTimeout"] as const;
 
 export interface Choices extends StepOptions {
   /** The server leaves the timeout to the worker, which alone knows when the body begins and ends. */
@@ -19,19 +20,6 @@ export interface Policy extends SharedFields<ScheduleActivityTaskCommandAttribut
 }
 
 const policies: Policy[] = [];
-
-function areEqual(one: Choices, other: Choices): boolean {
-  return (
-    one.attempts === other.attempts &&
-    one.timeout === other.timeout &&
-    one.backoff === other.backoff &&
-    one.backoffMax === other.backoffMax &&
-    one.lease === other.lease &&
-    one.queue === other.queue &&
-    one.onMaxAttempts === other.onMaxAttempts &&
-    one.hasOwnTimeout === other.hasOwnTimeout
-  );
-}
 
 function fieldsOf(choices: Choices): Policy["fields"] {
   const backoff = milliseconds(choices.backoff ?? 1_000);
@@ -51,7 +39,7 @@ function fieldsOf(choices: Choices): Policy["fields"] {
 }
 
 export function policyOf(choices: Choices): Policy {
-  for (const policy of policies) if (areEqual(policy.choices, choices)) return policy;
+  for (const policy of policies) if (NAMES.every((name) => policy.choices[name] === choices[name])) return policy;
   if (policies.unshift({ choices, fields: fieldsOf(choices), data: undefined }) > POLICY_COUNT_MAX) policies.pop();
   return policies[0];
 }

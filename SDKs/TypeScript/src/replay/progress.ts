@@ -1,8 +1,9 @@
 // The progress of a run. It is a memo, so that readers need no worker, and no replay compares it.
 
 import { PROGRESS_MEMO } from "../wire/names";
-import { CommandType, type Memo } from "../wire/schema";
+import type { Memo } from "../wire/schema";
 import { JSON_PLAIN, toJson } from "../wire/values";
+import { command } from "./commands";
 import type { RunState } from "./state";
 
 // Its JSON. Each row of a list carries it.
@@ -26,10 +27,9 @@ export function showProgress(run: RunState, progress: unknown): void {
   run.memo = String(data) === "null" ? undefined : upsertedMemo;
   if (run.isReplaying) return;
   // Readers see only the last value of a workflow task.
-  const commandType = CommandType.MODIFY_WORKFLOW_PROPERTIES;
-  const former = run.notes.findIndex((note) => note.commandType === commandType);
+  const former = run.notes.findIndex((note) => note.modifyWorkflowPropertiesCommandAttributes);
   if (former >= 0) run.notes.splice(former, 1);
-  run.notes.push({ commandType, modifyWorkflowPropertiesCommandAttributes: { upsertedMemo } });
+  run.notes.push(command("modifyWorkflowProperties", { upsertedMemo }));
 }
 
 export function inheritProgress(run: RunState, { fields }: Memo): void {

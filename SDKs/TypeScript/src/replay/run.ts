@@ -12,10 +12,10 @@ import { objectIdOf } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { bytesOf, JSON_PLAIN, pack, put, take } from "../wire/values";
+import { brief, command, marker, summarized } from "./commands";
 import type { Startable } from "./host";
 import { digest, seededBase, uuid5 } from "./ids";
 import { MapState } from "./maps/messages";
-import { brief, marker, summarized } from "./markers";
 import type { Holder } from "./objects/holder";
 import type { Branch } from "./operation";
 import { Wait } from "./operations";
@@ -26,6 +26,7 @@ import { Signals } from "./signals";
 import { RunState } from "./state";
 import { Updates } from "./updates";
 
+const CANCELLATION = command("cancelWorkflowExecution", {});
 const STACK_QUERY = "__stack_trace";
 // The open operations that the answer to that query lists.
 const LISTED_COUNT_MAX = 100;
@@ -242,30 +243,23 @@ export class Run extends RunState {
   }
 
   private commandFor(outcome: NonNullable<Run["outcome"]>): Init<api.Command> {
-    const cancellation = { commandType: api.CommandType.CANCEL_WORKFLOW_EXECUTION, cancelWorkflowExecutionCommandAttributes: {} };
     if ("value" in outcome) {
       if (this.continuation && outcome.value !== this.continuation)
         this.refuse("the function has to return ctx.continueAsNew(…)");
       // A request to cancel does not pass to the next run.
-      if (this.continuation) return this.isCancelRequested ? cancellation : this.nextRun(this.continuation);
+      if (this.continuation) return this.isCancelRequested ? CANCELLATION : this.nextRun(this.continuation);
       const result = this.store([outcome.value], `the result of ${this.name}`);
       // Handlers and clean-ups may change the state after the method has returned.
       const written = this.holder && this.hasEnded() ? this.holder.write() : undefined;
       if (written instanceof Failed) return this.commandFor({ error: written });
       this.stateMarker = written;
-      return { commandType: api.CommandType.COMPLETE_WORKFLOW_EXECUTION, completeWorkflowExecutionCommandAttributes: { result } };
+      return command("completeWorkflowExecution", { result });
     }
     const cause = intended(outcome.error);
     if (!cause) throw outcome.error;
-    if (cause instanceof Cancelled) {
-      return this.isCancelRequested
-        ? cancellation
-        : this.refuse(`${cause.message} by a race or a saga: do not await it afterwards`);
-    }
-    return {
-      commandType: api.CommandType.FAIL_WORKFLOW_EXECUTION,
-      failWorkflowExecutionCommandAttributes: { failure: failureOf(cause, this.rules, 0, this.hasStore) },
-    };
+    if (!(cause instanceof Cancelled)) return command("failWorkflowExecution", { failure: failureOf(cause, this) });
+    if (!this.isCancelRequested) this.refuse(`${cause.message} by a race or a saga: do not await it afterwards`);
+    return CANCELLATION;
   }
 
   /** For a child or the next run. If a reset or a restore starts that again under this name, it has the same keys. */
@@ -280,14 +274,7 @@ export class Run extends RunState {
     const header = this.headerFor(`next ${this.places.count} ${digest(input)}`, true);
     const carried = this.signals.carried();
     if (carried) header.fields[SIGNALS_HEADER] = carried;
-    return {
-      commandType: api.CommandType.CONTINUE_AS_NEW_WORKFLOW_EXECUTION,
-      continueAsNewWorkflowExecutionCommandAttributes: {
-        input,
-        header,
-        memo: this.memo,
-        searchAttributes: { indexedFields: { ...this.attributes, ...keyAttribute(this.nextKey ?? this.flowKey) } },
-      },
-    };
+    const indexedFields = { ...this.attributes, ...keyAttribute(this.nextKey ?? this.flowKey) };
+    return command("continueAsNewWorkflowExecution", { input, header, memo: this.memo, searchAttributes: { indexedFields } });
   }
 }

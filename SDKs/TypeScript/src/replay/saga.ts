@@ -3,7 +3,6 @@
 import { Failed, ignore, intended } from "../errors";
 import type { Schema, StepOptions } from "../options";
 import type { Attempt, StepBody, Undo } from "../types";
-import type { StepIdentity } from "./ids";
 import type { Branch, Operation } from "./operation";
 import { checkStep, Step } from "./operations";
 import { refuseOuterContext } from "./ownership";
@@ -11,24 +10,15 @@ import { Scope } from "./scopes";
 import type { RunState } from "./state";
 import { Variables } from "./variables";
 
-export interface Compensation {
-  identity: StepIdentity;
-  name: string;
-  body: StepBody;
-  options: StepOptions;
+interface Compensation {
   serial: number;
-  variables: Variables;
-  undone?: StepIdentity;
-  /** Only a step within it can be the undone one. */
-  saga?: Saga;
-  /** The step that has it as its option `undo`. */
-  bound?: Step;
+  /** It is bound to its step or call, so a later saga may take it over. */
+  isBound?: boolean;
+  begin(): Operation | undefined;
 }
 
-/** A call of an object as a compensation. */
-interface UndoingCall {
-  serial: number;
-  call: { begin(): Operation };
+function compensating(step: Step, variables: Variables): Step {
+  return Object.assign(step, { isCompensation: true, variables });
 }
 
 export type BoundUndo = (attempt: Attempt, result: never) => unknown;
@@ -75,41 +65,27 @@ export function boundStep(
   };
   // A single attempt or a fallback of the step does not suit its compensation.
   const options = { ...given, attempts: undefined, onMaxAttempts: undefined };
-  saga.compensations.push({
-    identity,
-    name: `undo ${name}`,
-    body: withResult,
-    options,
-    serial: run.places.count,
-    variables: step.variables,
-    undone,
-    bound: step,
-  });
+  const begin = (): Step => compensating(new Step(run, identity, `undo ${name}`, withResult, options, undone), step.variables);
+  // A step that was never scheduled cannot have acted.
+  saga.compensations.push({ serial: run.places.count, isBound: true, begin: () => (step.eventId ? begin() : undefined) });
   return step;
 }
 
 export class Saga extends Scope {
-  readonly compensations: (Compensation | UndoingCall)[] = [];
+  readonly compensations: Compensation[] = [];
 
-  addCall(call: UndoingCall["call"]): void {
-    this.compensations.push({ call, serial: ++this.run.places.count });
+  addCall(call: { begin(): Operation }): void {
+    this.compensations.push({ serial: ++this.run.places.count, isBound: true, begin: () => call.begin() });
   }
 
   add(name: string, body: StepBody, options: StepOptions): void {
     const { run } = this;
     const identity = run.identify(`undo ${name}`, options.id, true);
-    const saga = run.rules.checksBlocks ? this : undefined;
-    const compensation: Compensation = {
-      identity,
-      name,
-      body,
-      options,
-      saga,
-      serial: run.places.count,
-      variables: new Variables(),
-    };
-    this.compensations.push(compensation);
-    run.undos.push(compensation);
+    const variables = new Variables();
+    const next: RunState["undos"][0] = { saga: run.rules.checksBlocks ? this : undefined };
+    const begin = (): Step => compensating(new Step(run, identity, name, body, options, next.undone), variables);
+    this.compensations.push({ serial: run.places.count, begin });
+    run.undos.push(next);
   }
 
   async guard<T>(block: (undo: Undo) => Promise<T>): Promise<T> {
@@ -136,8 +112,7 @@ export class Saga extends Scope {
       while (outer && !(outer instanceof Saga)) outer = outer.parent;
       outer?.compensations.push(...this.compensations);
       // This block may be in a branch that has outlived the enclosing one.
-      if (outer && !run.sagas.has(outer))
-        openSaga(outer)?.compensations.push(...this.compensations.filter((one) => "call" in one || one.bound));
+      if (outer && !run.sagas.has(outer)) openSaga(outer)?.compensations.push(...this.compensations.filter((one) => one.isBound));
       return result;
     } catch (error) {
       const cause = intended(error);
@@ -161,19 +136,13 @@ export class Saga extends Scope {
     return this.run.until(() => !this.awaitsCall());
   }
 
-  private stepOf({ identity, name, body, options, variables, undone, bound }: Compensation): Step | undefined {
-    // A step that was never scheduled cannot have acted.
-    if (bound && !bound.eventId) return undefined;
-    return Object.assign(new Step(this.run, identity, name, body, options, undone), { isCompensation: true, variables });
-  }
-
   private async compensate(cause: Error): Promise<void> {
     const [failures, wasCancelled] = [new Map<string, Failed>(), this.isCancelledAbove()];
     // `Promise.all` leaves the other branches running, and none of them may act after its compensation.
     await this.stop();
     const newestFirst = [...this.compensations].sort((one, other) => other.serial - one.serial);
     for (const one of newestFirst) {
-      const work = "call" in one ? one.call.begin() : this.stepOf(one);
+      const work = one.begin();
       if (work) await work.promise.catch((error: Failed) => failures.set(`${work.id}: ${error.type}: ${error.message}`, error));
     }
     if (failures.size) {

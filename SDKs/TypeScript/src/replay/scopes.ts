@@ -2,65 +2,18 @@
 
 import { Cancelled } from "../errors";
 import type { Context } from "../types";
-import type { Cancellation } from "./cancellations";
-import type { Branch, Operation } from "./operation";
+import { Branch, type Operation } from "./operation";
 import { checkTakesContext } from "./ownership";
 import { type RunState, scopes as storage } from "./state";
 
 export type ContextOf = (scope: Branch) => Context;
 
-export class Scope implements Branch {
-  readonly moment = this.run.moment;
-  origin = this.parent;
-  updateId: string | undefined = this.parent?.updateId;
-  isShielded: boolean = this.parent?.isShielded ?? false;
-  isCancelled = false;
-  request?: Cancellation;
-  hasEnded = false;
-  /** A call of an object has completed within it. */
-  hasCalled = false;
-  /** Such a call has completed after the scope was stopped. */
-  hasCalledLate = false;
-  /** A call has completed within it, or a saga with compensations has ended. No cancellation undoes these. */
-  hasEffect = false;
-  private hasStopped = false;
-  /** Only the loser of a race has one. */
-  private loss?: "untold" | "told";
+export class Scope extends Branch {
+  declare readonly run: RunState;
   private readonly wasCancelledAbove = this.isCancelledAbove();
-
-  constructor(
-    readonly run: RunState,
-    readonly parent: Branch | undefined,
-  ) {}
 
   enter<T>(block: () => T | Promise<T>): Promise<T> {
     return storage.run(this, async () => block());
-  }
-
-  /** Then it cancels whatever its code still begins. */
-  isClosed(): boolean {
-    return this.hasStopped || this.loss !== undefined || (this.parent?.isClosed() ?? false);
-  }
-
-  knowsItsLoss(): boolean {
-    return this.loss === "told" || (this.parent?.knowsItsLoss() ?? false);
-  }
-
-  noteCancelled(): void {
-    this.loss &&= "told";
-    this.parent?.noteCancelled();
-  }
-
-  noteCall(): void {
-    this.hasCalled = true;
-    this.hasCalledLate ||= this.isCancelled;
-    this.hasEffect = true;
-    this.parent?.noteCall();
-  }
-
-  noteEffect(): void {
-    this.hasEffect = true;
-    if (this.parent instanceof Scope) this.parent.noteEffect();
   }
 
   /** The error with which its code learns of a cancellation. */
@@ -68,16 +21,6 @@ export class Scope implements Branch {
     this.noteCancelled();
     this.run.noteTold(this);
     return new Cancelled(message, options);
-  }
-
-  /** Whether a cancellation of the run or of an enclosing scope has arrived. */
-  isCancelledAbove(): boolean {
-    if (this.parent) return this.parent.isCancelled || this.parent.isCancelledAbove();
-    return this.run.isCancelRequested && !this.isShielded;
-  }
-
-  contains(other: Branch | undefined): boolean {
-    return other !== undefined && (other === this || this.contains(other.parent));
   }
 
   operations(): Operation[] {

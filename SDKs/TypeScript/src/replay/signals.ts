@@ -5,7 +5,7 @@ import { UNFIT_MARKER } from "../wire/names";
 import { decode, encode } from "../wire/protobuf";
 import type { Payload } from "../wire/schema";
 import { pack, put, take } from "../wire/values";
-import { marker, summarized } from "./markers";
+import { marker, summarized } from "./commands";
 import type { Operation } from "./operation";
 import type { Seen } from "./seen";
 import type { RunState } from "./state";

@@ -1,19 +1,18 @@
 // The state that the operations of a run share: their ids, their values, and the commands that the history lacks.
 
-import { AsyncLocalStorage } from "node:async_hooks";
+import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
 import { ignore, Unfit } from "../errors";
 import type { Logger, Schema, StepOptions } from "../options";
-import { hold, isHolding } from "../wire/held";
 import { PIN_MARKER } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import { FORMAT_1, type Pins } from "../wire/rules";
 import type * as api from "../wire/schema";
 import { pack, put, sizeOf } from "../wire/values";
 import type { Cancellation } from "./cancellations";
+import { marker } from "./commands";
 import type { Ability, Host, Startable } from "./host";
 import { cut, Places, type StepIdentity, storable } from "./ids";
 import { isIsolated } from "./isolation";
-import { marker } from "./markers";
 import { Views } from "./objects/views";
 import type { Branch, Operation, Owner } from "./operation";
 import { Room } from "./room";
@@ -23,6 +22,8 @@ import { snapshot } from "./snapshots";
 
 // The message of a schema's error that a history keeps. The rest is cut.
 const MESSAGE_BYTE_COUNT_MAX = 8_000;
+/** Code that logs more between two steps runs in a workflow task. */
+export const HELD_LINE_COUNT_MAX = 100;
 
 /** It slows all promises of Node.js 20 down, but only once it is used. */
 export const scopes = new AsyncLocalStorage<Branch | undefined>();
@@ -49,28 +50,29 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   /** Each with the function that abandons its block. */
   readonly sagas = new Map<Branch, () => void>();
   /** The entries of the races that wait for their losers. */
-  readonly racers = new Set<Branch & { readonly hasCalled: boolean }>();
+  readonly racers = new Set<Branch>();
   /** The blocks of `ctx.cleanUp` that have not ended. */
   readonly cleanUps = new Set<Branch>();
-  /** The compensations of this moment that no operation has followed yet. */
-  undos: { undone?: StepIdentity; saga?: { contains(scope: Branch | undefined): boolean } }[] = [];
+  /** The compensations of this moment that no operation has followed yet. Only a step within `saga` can be the undone one. */
+  undos: { undone?: StepIdentity; saga?: Branch }[] = [];
   /** Commands that nothing waits for: markers and search attributes. */
   readonly notes: Init<api.Command>[] = [];
   /** The values that schemas have drawn. */
-  private pins?: Map<string, api.Payload>;
-  pinEventIds?: Map<string, number>;
+  readonly pins = new Map<string, { payload: api.Payload; eventId?: number }>();
   /** Its worker moves large values to a store. */
-  hasStore = false;
+  readonly hasStore = this.host.client?.settings.store !== undefined;
   isReplaying = false;
   /** Its history ends with the end of its function. */
   isClosed = false;
   /** The default for its steps. */
   onMaxAttempts = this.host.app.onMaxAttempts;
-  views?: Views;
+  readonly views = new Views(this);
   /** Those in whose place a call of an object has returned its result. */
   private owed?: Set<Cancellation>;
   /** The code has read `ctx.isReplaying`, so it may have an effect that no worker can hold back. */
   hasAskedIfReplaying = false;
+  /** The writers of log lines, while the code runs on an assumption. One more than the limit shows that some are missing. */
+  heldLines?: (() => void)[];
   isCancelRequested = false;
   /** The server's advice to continue as new: in the last workflow task that has started, and as the code sees it. */
   isLong = false;
@@ -94,7 +96,8 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
 
   /** A logger that is silent during replay. */
   get logger(): Logger {
-    return { debug: this.writer("debug"), info: this.writer("info"), warn: this.writer("warn"), error: this.writer("error") };
+    const writer = (level: keyof Logger): Logger["info"] => this.log.bind(this, level);
+    return { debug: writer("debug"), info: writer("info"), warn: writer("warn"), error: writer("error") };
   }
 
   /** Whether the calling code repeats what it has done before. The body of a step does not. */
@@ -105,25 +108,22 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   /** Code that asks on an assumption is discarded, and a real workflow task runs it again. */
   askIfReplaying(): boolean {
     this.hasAskedIfReplaying ||= isIsolated();
-    return isHolding() || this.isRepeating();
-  }
-
-  private writer(level: keyof Logger): Logger["info"] {
-    return (...parts) => {
-      if (!this.isRepeating()) this.log(level, ...snapshot(parts));
-    };
+    return this.heldLines !== undefined || this.isRepeating();
   }
 
   /** A logger reads the clock and does I/O, so it runs outside of the function. Its error would end the process there. */
-  log(level: keyof Logger, ...parts: Parameters<Logger["info"]>): void {
+  private log(level: keyof Logger, ...parts: Parameters<Logger["info"]>): void {
+    if (this.isRepeating()) return;
+    const copies = snapshot(parts);
     const write = (): void => {
       try {
-        this.host.logger[level](...parts);
+        this.host.logger[level](...copies);
       } catch (error) {
         console.error(`the logger has failed for the run ${JSON.stringify(this.workflowId)}:`, error);
       }
     };
-    if (!hold(write)) setImmediate(write);
+    if (!this.heldLines) setImmediate(write);
+    else if (this.heldLines.length <= HELD_LINE_COUNT_MAX) this.heldLines.push(AsyncResource.bind(write));
   }
 
   scope(): Branch | undefined {
@@ -166,11 +166,6 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   /** Says that code in this scope gets `Cancelled`, but not from an operation. */
   noteTold(scope: Branch | undefined): void {
     for (const one of this.owed ?? []) if (one.covers(scope)) one.tell(scope);
-  }
-
-  ownViews(): Views {
-    this.views ??= new Views(this);
-    return this.views;
   }
 
   /** For operations other than steps. Their ids do not end like `#1`, so they clash with none. */
@@ -264,18 +259,11 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   }
 
   pinned(key: string): api.Payload | undefined {
-    return this.pins?.get(key);
-  }
-
-  keepPin(key: string, payload: api.Payload, eventId = 0): void {
-    this.pins ??= new Map();
-    this.pins.set(key, payload);
-    this.pinEventIds ??= new Map();
-    this.pinEventIds.set(key, eventId);
+    return this.pins.get(key)?.payload;
   }
 
   pin(key: string, payload: api.Payload): void {
-    this.keepPin(key, payload);
+    this.pins.set(key, { payload });
     this.notes.push(marker(PIN_MARKER, { key: pack(key), value: { payloads: [payload] } }));
   }
 }

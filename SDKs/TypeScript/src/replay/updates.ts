@@ -3,7 +3,8 @@
 import { Cancelled, intended, UsageError } from "../errors";
 import { ending, failureOf } from "../wire/failures";
 import { decode, encode, type Init } from "../wire/protobuf";
-import * as api from "../wire/schema";
+import type * as api from "../wire/schema";
+import { command } from "./commands";
 import type { Branch } from "./operation";
 import { Scope } from "./scopes";
 import { type RunState, scopes } from "./state";
@@ -75,11 +76,8 @@ export class Updates {
     } catch (error) {
       const cause = intended(error);
       if (!cause) return this.run.stall(error);
-      const isCancelled = cause instanceof Cancelled;
       outcome = {
-        failure: isCancelled
-          ? ending("Cancelled", "the run was cancelled")
-          : failureOf(cause, this.run.rules, 0, this.run.hasStore),
+        failure: cause instanceof Cancelled ? ending("Cancelled", "the run was cancelled") : failureOf(cause, this.run),
       };
     }
     scope.hasEnded = true;
@@ -102,10 +100,7 @@ export class Updates {
     const answers: Init<api.Message>[] = [];
     const record = (answer: Init<api.Message>): void => {
       answers.push(answer);
-      commands.push({
-        commandType: api.CommandType.PROTOCOL_MESSAGE,
-        protocolMessageCommandAttributes: { messageId: answer.id },
-      });
+      commands.push(command("protocolMessage", { messageId: answer.id }));
     };
     for (const { protocolInstanceId: id, id: messageId, eventId, body } of incoming) {
       if (!arrivals.has(id)) arrivals.set(id, { request: decode("Request", body.value), messageId, eventId });
@@ -123,7 +118,7 @@ export class Updates {
           rejectedRequestSequencingEventId: eventId,
           rejectedRequest: request,
         };
-        answers.push(message(id, "Rejection", { ...names, failure: failureOf(error, run.rules, 0, run.hasStore) }));
+        answers.push(message(id, "Rejection", { ...names, failure: failureOf(error, run) }));
         continue;
       }
       record(message(id, "Acceptance", { acceptedRequestMessageId: messageId, acceptedRequestSequencingEventId: eventId }));

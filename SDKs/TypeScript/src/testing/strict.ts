@@ -1,12 +1,11 @@
 // A client that skips time, and a worker that replaces steps and throws its mistakes in the test.
 
-import { isDeepStrictEqual } from "node:util";
 import type { App } from "../app";
 import { Client } from "../client/client";
 import { ignore } from "../errors";
 import type { Duration, ServeOptions } from "../options";
 import type { Step } from "../replay/operations";
-import type { Connection, StepBody } from "../types";
+import type { StepBody } from "../types";
 import type { AnswerOf, MethodName, RequestOf } from "../wire/channel";
 import { duration } from "../wire/durations";
 import type { Init } from "../wire/protobuf";
@@ -67,24 +66,6 @@ export class StrictClient extends Client {
 
   async skip(span: Duration): Promise<void> {
     await this.mistakes.guard(this.ask("Sleep", { duration: duration(span) }, { timeout: 3_600_000, patience: 0 }));
-  }
-}
-
-/** Leads the connections that the code under test makes to the test's server. */
-export class Redirect {
-  constructor(
-    readonly client: StrictClient,
-    readonly connection: Connection,
-    private readonly takesAll: boolean,
-  ) {}
-
-  takes({ addresses }: Settings, hasAddress: boolean): boolean {
-    return (this.takesAll || !hasAddress) && !isDeepStrictEqual(addresses, this.client.settings.addresses);
-  }
-
-  /** For a client that has connected before the test began. That of another test stays. */
-  replaces(client: Client): boolean {
-    return !(client instanceof StrictClient) && this.takes(client.settings, true);
   }
 }
 

@@ -8,11 +8,11 @@ import { type Link, type Stream, UNSENT } from "./link";
 import { BACKLOG_REASON, REFERENCE_ENCODING, SWITCH_REASON } from "./names";
 import { Pace, POLL_METHODS, SLOW_MILLISECONDS, UNPACED_METHODS } from "./pace";
 import { Peers } from "./peers";
-import { decode } from "./protobuf";
-import type { Messages } from "./schema";
+import { decode, encode } from "./protobuf";
+import type { HistoryEvent, Messages, WorkflowExecution } from "./schema";
 import type { Settings } from "./settings";
 import { reasonIn, refusesSize } from "./statuses";
-import { type Place, Roster } from "./tables";
+import { Roster } from "./tables";
 import { Transfers } from "./transfers";
 import { TASK_METHODS } from "./unread";
 
@@ -54,29 +54,29 @@ export class TooLarge extends CallError {
 /** The errors of calls of which a try may have reached a node that has not refused it. */
 export const errorsInDoubt = new WeakSet<CallError>();
 
-const PATHS: Record<string, string> = {
-  GetWorkerLimits: "/raftoral.WorkflowService/GetWorkerLimits",
-  CreateLimit: "/raftoral.WorkflowService/CreateLimit",
-  CreateRate: "/raftoral.WorkflowService/CreateRate",
-  SetLimit: "/raftoral.WorkflowService/SetLimit",
-  ListLimits: "/raftoral.WorkflowService/ListLimits",
-  GetWaits: "/raftoral.DiagnosisService/GetWaits",
-  GetPausedSteps: "/raftoral.StepService/GetPausedSteps",
-  AnswerStep: "/raftoral.StepService/AnswerStep",
-  FinishStep: "/raftoral.StepService/FinishStep",
-  ReadObject: "/raftoral.ObjectService/ReadObject",
-  ListObjects: "/raftoral.ObjectService/ListObjects",
-  DeleteNamespace: "/temporal.api.operatorservice.v1.OperatorService/DeleteNamespace",
-  LockTimeSkipping: "/temporal.api.testservice.v1.TestService/LockTimeSkipping",
-  UnlockTimeSkipping: "/temporal.api.testservice.v1.TestService/UnlockTimeSkipping",
-  Sleep: "/temporal.api.testservice.v1.TestService/UnlockTimeSkippingWithSleep",
-};
+/** Throws the error of a call that precedes the caller's own request. That has not been sent, and so is in no doubt. */
+export function failBefore(error: unknown): never {
+  errorsInDoubt.delete(error as CallError);
+  throw error;
+}
+
+/** With their methods. All others belong to Temporal's `WorkflowService`. */
+const SERVICES = Object.entries({
+  "raftoral.WorkflowService": ["GetWorkerLimits", "CreateLimit", "CreateRate", "SetLimit", "ListLimits"],
+  "raftoral.DiagnosisService": ["GetWaits"],
+  "raftoral.StepService": ["GetPausedSteps", "AnswerStep", "FinishStep"],
+  "raftoral.ObjectService": ["ReadObject", "ListObjects"],
+  "temporal.api.operatorservice.v1.OperatorService": ["DeleteNamespace"],
+  "temporal.api.testservice.v1.TestService": ["LockTimeSkipping", "UnlockTimeSkipping", "Sleep"],
+});
 const REFERENCE_MARK = Buffer.from(REFERENCE_ENCODING);
 
 /** What all calls of a method share. */
 class Method {
   private static readonly all = new Map<MethodName, Method>();
-  readonly path = PATHS[this.name] ?? `/temporal.api.workflowservice.v1.WorkflowService/${this.name}`;
+  private readonly service = SERVICES.find(([, names]) => names.includes(this.name))?.[0];
+  private readonly call = this.name === "Sleep" ? "UnlockTimeSkippingWithSleep" : this.name;
+  readonly path = `/${this.service ?? "temporal.api.workflowservice.v1.WorkflowService"}/${this.call}`;
   readonly answer: keyof Messages = `${this.name}Response`;
   readonly isPaced = !UNPACED_METHODS.includes(this.name);
   readonly bringsTasks = TASK_METHODS.has(this.name);
@@ -92,7 +92,7 @@ class Method {
 
 /** Each attempt sends the same bytes, and so the same request id. */
 class Call {
-  place: Place | undefined = undefined;
+  place: object | undefined = undefined;
   private readonly method = Method.named(this.name);
   private link?: Link;
   private stream?: Stream;
@@ -288,6 +288,17 @@ export class Channel {
     const backoff = Math.min(BACKOFF_MILLISECONDS_MIN * 1.6 ** rounds, BACKOFF_MILLISECONDS_MAX) / this.peers.nodeCount();
     this.connectAt = Math.max(performance.now(), rounds ? this.changeAt : 0);
     this.changeAt = this.connectAt + backoff * (0.8 + 0.4 * Math.random());
+  }
+
+  /** The history so far. Its values stay encoded, so the reader needs no codec, and fetches no large values. */
+  async *storedEvents(execution: WorkflowExecution, maximumPageSize?: number): AsyncGenerator<HistoryEvent, void, undefined> {
+    let nextPageToken: Buffer | undefined;
+    do {
+      const request = { namespace: this.settings.namespace, execution, nextPageToken, maximumPageSize };
+      const page = await this.send("GetWorkflowExecutionHistory", encode("GetWorkflowExecutionHistoryRequest", request));
+      yield* page.history.events;
+      nextPageToken = page.nextPageToken;
+    } while (nextPageToken.length);
   }
 
   /** The caller applies the codec. */

@@ -1,9 +1,9 @@
 // Errors as Temporal's failures, and back.
 
 import { inspect, types } from "node:util";
-import { Failed, UsageError } from "../errors";
+import { Failed, Unfit, UsageError } from "../errors";
 import { decode, encode, has, type Init } from "./protobuf";
-import { FORMAT_1, LENIENT, unfitResults } from "./rules";
+import { FORMAT_1, LENIENT } from "./rules";
 import type { Failure, Payloads } from "./schema";
 import { checkSize, sizeOf } from "./values";
 
@@ -19,23 +19,24 @@ const ENDINGS: Record<string, keyof Failure> = {
   Cancelled: "canceledFailureInfo",
   Terminated: "terminatedFailureInfo",
 };
+const NO_RUN = { rules: FORMAT_1, hasStore: false };
 const recorded = new WeakMap<object, Failure>();
 
 /** A failure from the history stays as it is, because a repair finds the failed step by it. */
-export function failureOf(error: unknown, rules = FORMAT_1, depth = 0, hasStore = false): Init<Failure> {
-  return recorded.get(error as object) ?? newFailure(error, rules, depth, hasStore);
+export function failureOf(error: unknown, run = NO_RUN, depth = 0): Init<Failure> {
+  return recorded.get(error as object) ?? newFailure(error, run, depth);
 }
 
-export function newFailure(thrown: unknown, rules = FORMAT_1, depth = 0, hasStore = false): Init<Failure> {
+export function newFailure(thrown: unknown, run = NO_RUN, depth = 0): Init<Failure> {
   const isError = thrown instanceof Error || types.isNativeError(thrown);
   const error: Error = isError ? thrown : { name: "Error", message: typeof thrown === "string" ? thrown : inspect(thrown) };
   let message = String(error.message).slice(0, FAILURE_TEXT_LENGTH_MAX);
   let details: Payloads | undefined;
   try {
     // To refuse a detail for a lost part would lose all of it.
-    const lenient = rules.refusesLosses ? LENIENT : rules;
+    const lenient = run.rules.refusesLosses ? LENIENT : run.rules;
     details = error instanceof Failed ? lenient.pack(error.details, "a detail of a failure") : undefined;
-    const room = hasStore && rules.hasReferences ? STORED_DETAIL_BYTE_COUNT_MAX : DETAIL_BYTE_COUNT_MAX;
+    const room = run.hasStore && run.rules.hasReferences ? STORED_DETAIL_BYTE_COUNT_MAX : DETAIL_BYTE_COUNT_MAX;
     if (details) checkSize(sizeOf(details), "the list of details", room);
   } catch (problem) {
     [message, details] = [`${message} (${problem})`, undefined];
@@ -45,11 +46,11 @@ export function newFailure(thrown: unknown, rules = FORMAT_1, depth = 0, hasStor
     message,
     stackTrace: String(error.stack ?? "").slice(0, FAILURE_TEXT_LENGTH_MAX),
     applicationFailureInfo: {
-      type: !depth && unfitResults.has(error) ? "UnfitResult" : String(type),
+      type: !depth && error instanceof Unfit && error.isResult ? "UnfitResult" : String(type),
       details,
       nonRetryable: thrown instanceof Failed || thrown instanceof UsageError,
     },
-    cause: error.cause !== undefined && depth < CAUSE_COUNT_MAX ? failureOf(error.cause, rules, depth + 1, hasStore) : undefined,
+    cause: error.cause !== undefined && depth < CAUSE_COUNT_MAX ? failureOf(error.cause, run, depth + 1) : undefined,
   };
 }
 

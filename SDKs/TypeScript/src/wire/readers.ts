@@ -5,13 +5,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { CallError, UsageError } from "../errors";
-import { type Channel, errorsInDoubt } from "./channel";
+import { type Channel, failBefore } from "./channel";
 import { payloadsOf } from "./codec";
 import { hasFormatHeader, REFERENCES_HEADER } from "./formats";
 import { SDK_PREFIX } from "./names";
 import { encode, has } from "./protobuf";
 import * as api from "./schema";
-import type { Settings } from "./settings";
 import type { Effort } from "./transfers";
 import { put, sizeOf } from "./values";
 
@@ -24,7 +23,6 @@ const REFUSALS = {
   hidden: "may have begun with another SDK: give this process a role that can read its history",
 };
 type Reader = "able" | "absent" | keyof typeof REFUSALS;
-type Caller = { channel: Channel; settings: Settings };
 type Delivery = [run: api.WorkflowExecution, payloads: api.Payload[]];
 
 /** The values of a request that another run reads, with that run. */
@@ -51,63 +49,54 @@ function deliveries(name: keyof api.Messages, message: unknown, parent?: api.Wor
   });
 }
 
-async function byHistory({ channel, settings }: Caller, execution: api.WorkflowExecution): Promise<Reader> {
-  let nextPageToken: Buffer | undefined;
-  do {
-    const request = { namespace: settings.namespace, execution, nextPageToken, maximumPageSize: FIRST_EVENT_COUNT };
-    const page = await channel.send("GetWorkflowExecutionHistory", encode("GetWorkflowExecutionHistoryRequest", request));
-    for (const event of page.history.events) {
-      const { header, input } = event.workflowExecutionStartedEventAttributes;
-      if (hasFormatHeader(header.fields) || [...payloadsOf("Payloads", input, [], "references")].length) return "able";
-      if (event.eventType !== api.EventType.WORKFLOW_TASK_COMPLETED) continue;
-      return event.workflowTaskCompletedEventAttributes.sdkMetadata.sdkName.startsWith(SDK_PREFIX) ? "able" : "unable";
-    }
-    nextPageToken = page.nextPageToken;
-  } while (nextPageToken.length);
+async function byHistory(channel: Channel, execution: api.WorkflowExecution): Promise<Reader> {
+  for await (const event of channel.storedEvents(execution, FIRST_EVENT_COUNT)) {
+    const { header, input } = event.workflowExecutionStartedEventAttributes;
+    if (hasFormatHeader(header.fields) || [...payloadsOf("Payloads", input, [], "references")].length) return "able";
+    if (event.eventType !== api.EventType.WORKFLOW_TASK_COMPLETED) continue;
+    return event.workflowTaskCompletedEventAttributes.sdkMetadata.sdkName.startsWith(SDK_PREFIX) ? "able" : "unable";
+  }
   return "undecided";
 }
 
-async function readerOf(caller: Caller, execution: api.WorkflowExecution): Promise<Reader> {
+async function readerOf(channel: Channel, execution: api.WorkflowExecution): Promise<Reader> {
   try {
     // A run that is named by its run id counts after its end, too, because a repair can continue it.
-    if (execution.runId) return await byHistory(caller, execution);
-    const request = encode("DescribeWorkflowExecutionRequest", { namespace: caller.settings.namespace, execution });
-    const { workflowExecutionInfo: info } = await caller.channel.send("DescribeWorkflowExecution", request);
-    return has(info, "closeTime") ? "absent" : await byHistory(caller, info.execution);
+    if (execution.runId) return await byHistory(channel, execution);
+    const request = encode("DescribeWorkflowExecutionRequest", { namespace: channel.settings.namespace, execution });
+    const { workflowExecutionInfo: info } = await channel.send("DescribeWorkflowExecution", request);
+    return has(info, "closeTime") ? "absent" : await byHistory(channel, info.execution);
   } catch (error) {
     if (!(error instanceof CallError)) throw error;
     if (error.code === "NOT_FOUND") return "absent";
-    if (error.code === "PERMISSION_DENIED") return "hidden";
-    // The caller's own request has not been sent.
-    errorsInDoubt.delete(error);
-    throw error;
+    return error.code === "PERMISSION_DENIED" ? "hidden" : failBefore(error);
   }
 }
 
 /** Moves the large values that their runs can read. For one that cannot stay, it waits `patience` for its run to begin. */
 export function offloadReadable(
-  caller: Caller,
+  channel: Channel,
   name: keyof api.Messages,
   data: Buffer,
   effort: Effort,
   parent?: api.WorkflowExecution,
 ): Promise<Buffer> {
-  const { transfers } = caller.channel;
+  const { transfers } = channel;
   const moves = async ([run, payloads]: Delivery): Promise<boolean> => {
     const size = sizeOf({ payloads });
     if (size <= transfers.inlineByteCountMax && !effort.movesAll) return false;
     const fits = size <= transfers.room;
     const until = performance.now() + effort.patience;
-    let reader = await readerOf(caller, run);
+    let reader = await readerOf(channel, run);
     while (reader === "undecided" && !fits && performance.now() < until) {
       await sleep(POLL_MILLISECONDS);
       effort.check?.();
-      reader = await readerOf(caller, run);
+      reader = await readerOf(channel, run);
     }
     if (reader === "able") return true;
     if (reader === "absent") return !fits;
     // A codec may compress it.
-    if (size <= transfers.payloadByteCountMax || caller.settings.codec) return false;
+    if (size <= transfers.payloadByteCountMax || channel.settings.codec) return false;
     throw new UsageError(`a value of ${size} bytes needs the store, but the run '${run.workflowId}' ${REFUSALS[reader]}`);
   };
   return transfers.offload(name, data, effort, async (message) => {

@@ -10,9 +10,6 @@ import { gapsOf, type Pin, Pinning } from "./pins";
 import type { Payload, Payloads } from "./schema";
 import { BINARY, bytesOf, CODEC_REMEDY, encodingOf, JSON_PLAIN, pack, put, take } from "./values";
 
-/** The errors of steps whose results do not fit their schemas. The diagnosis has a remedy for their type. */
-export const unfitResults = new WeakSet<object>();
-
 /** A run's record of what its reads have drawn. `key` names a stored value. */
 export interface Pins {
   readonly isReplaying: boolean;
@@ -123,32 +120,26 @@ export class Rules extends Format {
 
   /** It has exactly one `await`, because the number of microtasks decides the races of recorded runs. */
   async validated<T>(value: unknown, schema: Schema<T>, what: string, reading: Reading = {}): Promise<T> {
-    const unfit = (reason: string) => new Unfit(`${what} does not fit its schema: ${reason}`);
-    try {
-      const validation = schema["~standard"].validate(value);
-      const result = await validation;
-      if (result.issues) {
-        throw unfit(result.issues.map((issue) => (this.hasNotes ? issueText(issue) : issue.message)).join("; "));
-      }
-      const { pins, key = "" } = reading;
-      const box = { value: result.value };
-      const gaps = this.hasNotes && pins ? gapsOf({ value }, box) : [];
-      const pinned = pins?.pinned(key);
-      if (!pins || !(gaps.length || pinned)) return result.value;
-      const isRepeated = validation === result && gaps.some((gap) => gap.added.length);
-      const second = isRepeated ? (schema["~standard"].validate(value) as Validation<T>) : undefined;
-      const pinning = new Pinning(gaps, second, (problem) => {
-        throw unfit(problem);
-      });
-      if (pinned || pins.isReplaying) {
-        return pinning.apply(pinned ? (take(pinned) as Pin) : { ignored: [], absent: [], defaults: {} }, box).value as T;
-      }
-      pins.pin(key, put(pinning.record(this.checksChanges)));
-      return result.value;
-    } catch (error) {
-      if (reading.isStep && error instanceof Unfit) unfitResults.add(error);
-      throw error;
+    const refuse: (reason: string) => never = (reason) => {
+      const error = new Unfit(`${what} does not fit its schema: ${reason}`);
+      throw Object.defineProperty(error, "isResult", { value: reading.isStep });
+    };
+    const validation = schema["~standard"].validate(value);
+    const result = await validation;
+    if (result.issues) refuse(result.issues.map((issue) => (this.hasNotes ? issueText(issue) : issue.message)).join("; "));
+    const { pins, key = "" } = reading;
+    const box = { value: result.value };
+    const gaps = this.hasNotes && pins ? gapsOf({ value }, box) : [];
+    const pinned = pins?.pinned(key);
+    if (!pins || !(gaps.length || pinned)) return result.value;
+    const isRepeated = validation === result && gaps.some((gap) => gap.added.length);
+    const second = isRepeated ? (schema["~standard"].validate(value) as Validation<T>) : undefined;
+    const pinning = new Pinning(gaps, second, refuse);
+    if (pinned || pins.isReplaying) {
+      return pinning.apply(pinned ? (take(pinned) as Pin) : { ignored: [], absent: [], defaults: {} }, box).value as T;
     }
+    pins.pin(key, put(pinning.record(this.checksChanges)));
+    return result.value;
   }
 }
 

@@ -42,8 +42,13 @@ function parseAddress(text: string): Address {
   throw new UsageError(`'${text}' is not a valid address: write HOST:PORT, and separate several with commas`);
 }
 
+/** Turns `tlsCa` into `TLS_CA`. */
+export function constantName(name: string): string {
+  return name.replace(/[A-Z]/g, "_$&").toUpperCase();
+}
+
 function variable(option: string): string | undefined {
-  const name = option.replace(/[A-Z]/g, "_$&").toUpperCase();
+  const name = constantName(option);
   return (process.env[`RAFTORAL_CLIENT_${name}`] || process.env[`RAFTORAL_${name}`])?.trim() || undefined;
 }
 

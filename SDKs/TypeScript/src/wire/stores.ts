@@ -1,7 +1,7 @@
 // Where large values are kept: a folder, or the user's own store.
 
 import { statSync } from "node:fs";
-import { mkdir, open, rm } from "node:fs/promises";
+import { mkdir, open, readFile, rm, stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { UsageError } from "../errors";
 import type { Store } from "../options";
@@ -47,14 +47,10 @@ class Folder implements Store {
   }
 
   async get(name: string): Promise<Uint8Array | undefined> {
-    const file = await open(join(this.root, name), "r").catch(ignoring("ENOENT"));
-    if (!file) return undefined;
-    try {
-      // Neither such a file nor an empty one fits any reference.
-      return (await file.stat()).size > OBJECT_BYTE_COUNT_MAX ? Buffer.of() : await file.readFile();
-    } finally {
-      await file.close();
-    }
+    const path = join(this.root, name);
+    const file = await stat(path).catch(ignoring("ENOENT"));
+    // Neither such a file nor an empty one fits any reference.
+    return file && (file.size > OBJECT_BYTE_COUNT_MAX ? Buffer.of() : readFile(path));
   }
 }
 

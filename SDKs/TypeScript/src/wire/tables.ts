@@ -34,46 +34,32 @@ export class Table<K extends string | number, V extends object> {
   }
 }
 
-/** Where a member stands in its roster. */
-export interface Place {
-  readonly roster: object;
-  member: unknown;
-  previous: Place | undefined;
-  next: Place | undefined;
-}
+/** Such a set. Each member can join only one roster, and only once. */
+export class Roster<T extends { place: object | undefined }> {
+  private readonly places = new Set<{ member?: T } | undefined>();
 
-/** Such a set, as a linked list. Each member can join only one roster, and only once. */
-export class Roster<T extends { place: Place | undefined }> {
-  size = 0;
-  private last: Place | undefined = undefined;
+  get size(): number {
+    return this.places.size;
+  }
 
   add(member: T): this {
-    member.place = { roster: this, member, previous: this.last, next: undefined };
-    if (this.last) this.last.next = member.place;
-    this.last = member.place;
-    this.size++;
+    member.place = { member };
+    this.places.add(member.place);
     return this;
   }
 
   has(member: T): boolean {
-    return member.place?.roster === this;
+    return this.places.has(member.place);
   }
 
   delete(member: T): boolean {
-    const { place } = member;
-    if (place?.roster !== this) return false;
-    if (place.previous) place.previous.next = place.next;
-    if (place.next) place.next.previous = place.previous;
-    else this.last = place.previous;
-    member.place = place.member = place.previous = place.next = undefined;
-    this.size--;
+    if (!this.places.delete(member.place)) return false;
+    (member.place as { member?: T }).member = undefined;
     return true;
   }
 
   /** The oldest comes first. It skips those that join or leave meanwhile. */
   *[Symbol.iterator](): Iterator<T> {
-    const members: T[] = [];
-    for (let place = this.last; place; place = place.previous) members.push(place.member as T);
-    for (const member of members.reverse()) if (this.has(member)) yield member;
+    for (const place of [...this.places]) if (place?.member) yield place.member;
   }
 }

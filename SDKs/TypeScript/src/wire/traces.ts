@@ -1,8 +1,11 @@
-// Passes the context of OpenTelemetry to a run.
+// OpenTelemetry: each attempt is a span below the span that has started its run.
 
+import type { Attempt } from "../types";
 import { TRACE_HEADER } from "./codec";
 import type { Header } from "./schema";
-import { put } from "./values";
+import { encodingOf, put, take } from "./values";
+
+const STATUS_ERROR = 2;
 
 interface Span {
   recordException(error: unknown): void;
@@ -24,4 +27,21 @@ export function traceHeader(api: Tracing): Header {
   const carrier = {};
   api.propagation.inject(api.context.active(), carrier);
   return { fields: { [TRACE_HEADER]: put(carrier) } };
+}
+
+export function traced(api: Tracing, header: Header, attempt: Attempt, next: () => Promise<unknown>): Promise<unknown> {
+  const payload = header.fields[TRACE_HEADER];
+  const parent = api.propagation.extract(api.ROOT_CONTEXT, payload && encodingOf(payload) === "json/plain" ? take(payload) : {});
+  const attributes = { "raftoral.workflow_id": attempt.workflowId, "raftoral.attempt": attempt.number };
+  return api.trace.getTracer("raftoral").startActiveSpan(attempt.name, { attributes }, parent, async (span) => {
+    try {
+      return await next();
+    } catch (error) {
+      span.recordException(error);
+      span.setStatus({ code: STATUS_ERROR });
+      throw error;
+    } finally {
+      span.end();
+    }
+  });
 }

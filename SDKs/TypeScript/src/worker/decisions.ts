@@ -2,9 +2,9 @@
 
 import type { Client } from "../client/client";
 import { UsageError } from "../errors";
+import { summarized } from "../replay/commands";
 import { Forecast } from "../replay/forecast";
 import type { Host } from "../replay/host";
-import { summarized } from "../replay/markers";
 import { Call, Read } from "../replay/objects/calls";
 import type { Operation } from "../replay/operation";
 import { Activity, Step, Wait } from "../replay/operations";
@@ -38,6 +38,9 @@ type Completion = Init<api.RespondWorkflowTaskCompletedRequest> & { commands: In
 export interface TurnHost extends Host {
   readonly client: Client;
   readonly isStopping: boolean;
+  readonly options: { cache?: number };
+  readonly stickyQueue: Init<api.TaskQueue>;
+  readonly deploymentOptions?: Init<api.WorkerDeploymentOptions>;
   readonly steps: {
     reservedCount: number;
     mayPassSlot(): boolean;
@@ -60,6 +63,9 @@ export interface Shared {
   readonly versionFields: Buffer;
   readonly plainFields: Buffer;
   readonly stickyFields: Buffer;
+  freeCount(): number;
+  entryOf(runId: string): Entry | undefined;
+  noteProgress(runId: string, now: number): void;
   take(task: WorkflowTask, sent: number): void;
   release(runId: string, result?: api.Payloads): void;
 }
@@ -101,7 +107,7 @@ export class Decisions {
   collect(): void {
     const { completion } = this;
     const { run } = this.entry;
-    if (run.views && !run.hasEnded()) run.views.record();
+    if (!run.hasEnded()) run.views.record();
     if (run.notes.length) completion.commands.push(...run.notes.splice(0));
     this.closing = run.closingCommand();
     if (this.closing) {

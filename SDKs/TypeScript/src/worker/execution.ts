@@ -8,14 +8,13 @@ import type { StepBody } from "../types";
 import { lengthOf } from "../wire/durations";
 import { PAUSE_SOURCE, UNBEGUN_SOURCE } from "../wire/names";
 import type { PollActivityTaskQueueResponse } from "../wire/schema";
-import type { Place } from "../wire/tables";
+import { traced } from "../wire/traces";
 import { toJson } from "../wire/values";
 import { StepAttempt } from "./attempt";
 import { Emitter } from "./emitter";
 import type { Lease } from "./lease";
 import { type Abortion, type Event, type Phase, patience, transition } from "./phases";
 import { deliver, type Finisher, type Outcome, ofAbortion, ofError, ofRefusal, ofResult, pause, REASONS } from "./reports";
-import { traced } from "./tracing";
 
 const LOSS_REMEDY =
   "If the run has ended, as by a termination, nothing follows. " +
@@ -37,7 +36,7 @@ export interface Executor {
 export class Execution {
   readonly task = this.lease.task;
   readonly arrived = performance.now();
-  place: Place | undefined = undefined;
+  place: object | undefined = undefined;
   /** When the body or a middleware began. */
   began?: number;
   /** Why the step pauses, if it has read a key that nobody knows. */

@@ -4,10 +4,9 @@
 import { UsageError } from "../errors";
 import type { Step } from "../replay/operations";
 import type { Run } from "../replay/run";
-import { encode, type SharedFields } from "../wire/protobuf";
-import type { FinishStepRequest, FinishStepResponse, Payloads } from "../wire/schema";
+import { encode } from "../wire/protobuf";
+import type { FinishStepResponse, Payloads } from "../wire/schema";
 import { Table } from "../wire/tables";
-import type { Entry } from "./cache";
 import { FINISH_BYTE_COUNT_MAX, repeatMilliseconds, type Shared } from "./decisions";
 import type { Lease } from "./lease";
 import { type Finisher, insist, isOver } from "./reports";
@@ -15,12 +14,6 @@ import { Speculation } from "./speculation";
 
 // For this long after a refusal, the worker uses Temporal's calls.
 const REFUSED_MILLISECONDS = 60_000;
-
-interface FinishHost extends Shared {
-  freeCount(): number;
-  entryOf(runId: string): Entry | undefined;
-  noteProgress(runId: string, now: number): void;
-}
 
 function chosenCalls(): string {
   const choice = process.env.RAFTORAL_STEP_CALLS?.trim() ?? "";
@@ -39,16 +32,10 @@ export class Finishes implements Finisher {
   readonly speculations = new Table<string, Speculation>();
   private readonly calls = chosenCalls();
   private resumeAt = 0;
-  private readonly shared: SharedFields<FinishStepRequest>;
 
-  constructor(
-    private readonly runs: FinishHost,
-    stickyQueue?: string,
-  ) {
-    this.shared = { fields: { stickyQueue }, data: undefined };
-  }
+  constructor(private readonly runs: Shared) {}
 
-  takes({ client, task }: Lease, step: Step, request: Buffer): boolean {
+  private takes({ client, task }: Lease, step: Step, request: Buffer): boolean {
     const { runs } = this;
     if (!client.limits.finishesSteps || this.calls === "separate" || request.length > FINISH_BYTE_COUNT_MAX) return false;
     if (runs.worker.isStopping || !runs.cache.countMax || runs.freeCount() <= 0) return false;
@@ -57,13 +44,13 @@ export class Finishes implements Finisher {
   }
 
   async finish(lease: Lease, step: Step, request: Buffer, stored?: Payloads): Promise<boolean> {
+    if (!this.takes(lease, step, request)) return false;
     const { runs } = this;
     const { runId } = lease.task.workflowExecution;
     const speculation = stored && this.speculate(lease, step);
     const decisions = speculation && (await speculation.decide(stored));
     const lastEventId = decisions && speculation.forecast.lastId;
-    const fields = { shared: this.shared, decisions, lastEventId };
-    const data = encode("FinishStepRequest", fields, request);
+    const data = encode("FinishStepRequest", { stickyQueue: runs.worker.stickyQueue.name, decisions, lastEventId }, request);
     const sent = performance.now();
     // A repetition gets a task only while that is valid, so the task's age counts from the last try.
     let tried = sent;

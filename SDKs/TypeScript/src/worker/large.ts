@@ -115,6 +115,8 @@ export class LargeValues {
   }
 
   offload(workflowId: string, name: keyof Messages, data: Buffer, parent?: WorkflowExecution, movesAll = false): Promise<Buffer> {
-    return this.keeping(workflowId, (effort) => offloadReadable(this.client, name, data, { ...effort, movesAll }, parent));
+    return this.keeping(workflowId, (effort) =>
+      offloadReadable(this.client.channel, name, data, { ...effort, movesAll }, parent),
+    );
   }
 }

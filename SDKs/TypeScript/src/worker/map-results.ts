@@ -3,8 +3,8 @@
 // A part grows when the others end with less. No command depends on this, so it is no part of the history format.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Client } from "../client/client";
-import { type CallError, UsageError } from "../errors";
+import { type Client, except } from "../client/client";
+import { UsageError } from "../errors";
 import { BATCH_ID } from "../replay/maps/messages";
 import { HISTORY_BYTES_OF_ITEM } from "../replay/maps/plan";
 import type { Run } from "../replay/run";
@@ -49,9 +49,7 @@ export async function lackOfRoom(client: Client, run: Run, byteCount: number): P
 async function fitsParent(client: Client, run: Run, byteCount: number): Promise<boolean> {
   for (const pause of PAUSE_MILLISECONDS) {
     if (pause) await sleep(pause);
-    const parent = await client
-      .ask("DescribeWorkflowExecution", { execution: { workflowId: run.parent?.workflowId } })
-      .catch((error: CallError) => (error.code === "NOT_FOUND" ? undefined : Promise.reject(error)));
+    const parent = await client.describe(run.parent?.workflowId ?? "").catch(except("NOT_FOUND"));
     if (!parent || parent.workflowExecutionInfo.closeTime.seconds) return true;
     const senderCount = parent.pendingChildren.filter((child) => child.workflowTypeName === run.name).length || 1;
     const total = parent.workflowExecutionInfo.historySizeBytes + senderCount * byteCount;

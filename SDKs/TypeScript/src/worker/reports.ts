@@ -42,12 +42,11 @@ export interface Outcome {
   failure?: Init<Failure>;
 }
 
-/** Reports a result together with what follows from it. `request` is that of `RespondActivityTaskCompleted`. */
-export interface Finisher {
-  takes(lease: Lease, step: Step, request: Buffer): boolean;
-  /** Returns false if the call is refused. `stored` is the result, unless a codec or a store has changed it. */
-  finish(lease: Lease, step: Step, request: Buffer, stored?: Payloads): Promise<boolean>;
-}
+/**
+ * Reports a result together with what follows from it, unless it returns false. `request` is that of
+ * `RespondActivityTaskCompleted`. `stored` is the result, unless a codec or a store has changed it.
+ */
+export type Finisher = { finish(lease: Lease, step: Step, request: Buffer, stored?: Payloads): Promise<boolean> };
 
 type ReportName = `RespondActivityTask${"Completed" | "Failed" | "Canceled"}`;
 
@@ -72,7 +71,7 @@ export function ofAbortion(reason: Abortion, hasOwnTimeout: boolean): Outcome {
 }
 
 export function ofError({ run }: Step, error: unknown): Outcome {
-  const failure = newFailure(error, run.rules, 0, run.hasStore);
+  const failure = newFailure(error, run);
   if (!(error instanceof RetryLater)) return { failure };
   try {
     const nextRetryDelay = duration(Math.min(milliseconds(error.delay), RETRY_DELAY_MILLISECONDS_MAX));
@@ -188,8 +187,7 @@ async function send(lease: Lease, outcome: Outcome, step?: Step, batchCount = 0,
     const refusal = admit(lease, step, result, data.length);
     if (refusal) throw refusal;
   }
-  const mayFinish = result && step && finisher?.takes(lease, step, data);
-  const isFinished = mayFinish && (await finisher?.finish(lease, step, data, isSealed ? undefined : result));
+  const isFinished = result && step && (await finisher?.finish(lease, step, data, isSealed ? undefined : result));
   if (!isFinished) await insist(lease, name, data);
   return outcome;
 }

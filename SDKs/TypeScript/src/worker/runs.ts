@@ -7,7 +7,7 @@ import { Step, ticketOf } from "../replay/operations";
 import { Run } from "../replay/run";
 import { Variables } from "../replay/variables";
 import { duration } from "../wire/durations";
-import { decode, encode, has, type Init } from "../wire/protobuf";
+import { decode, encode, has } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { Table } from "../wire/tables";
 import { Cache, type Entry } from "./cache";
@@ -24,12 +24,6 @@ const TURN_COUNT_MAX = 500;
 // A caller in this process asks the cluster for a result once its run has been quiet for this long.
 const SHORTCUT_MILLISECONDS = 200;
 
-interface RunsHost extends TurnHost {
-  readonly options: { cache?: number };
-  readonly stickyQueue: Init<api.TaskQueue>;
-  readonly deploymentOptions?: Init<api.WorkerDeploymentOptions>;
-}
-
 export class Runs {
   /** The stores around `serve`, with which each function begins. */
   readonly variables = new Variables();
@@ -39,7 +33,7 @@ export class Runs {
   readonly disturbances = new Disturbances(this.worker);
   readonly points = new Points();
   readonly stalls = new Stalls();
-  readonly finishes: Finishes = new Finishes(this, this.worker.stickyQueue.name);
+  readonly finishes: Finishes = new Finishes(this);
   /** The encoded fields that all decisions have, and all completions without and with the cache. */
   readonly versionFields: Buffer;
   readonly plainFields: Buffer;
@@ -47,7 +41,7 @@ export class Runs {
   private readonly replays = new Map<string, { current: Promise<Run>; next?: Promise<Run> }>();
   private readonly shortcuts = new Table<string, { runId: string; resolve: (result?: api.Payloads) => void; seen: number }>();
 
-  constructor(readonly worker: RunsHost) {
+  constructor(readonly worker: TurnHost) {
     const { client, deploymentOptions, stickyQueue } = worker;
     const stickyAttributes = { workerTaskQueue: stickyQueue, scheduleToStartTimeout: duration("1s") };
     const version = { deploymentOptions, versioningBehavior: deploymentOptions && api.VersioningBehavior.PINNED };
@@ -123,7 +117,6 @@ export class Runs {
 
   private async copy(workflowId: string, runId: string): Promise<Run> {
     const run = new Run(this.worker, workflowId, true);
-    run.hasStore = this.worker.client.settings.store !== undefined;
     try {
       const events = await this.worker.client.history({ execution: { workflowId, runId } });
       const largeByteCount = await this.large.load(workflowId, events);

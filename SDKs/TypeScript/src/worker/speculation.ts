@@ -5,7 +5,7 @@ import { Feed } from "../replay/feed";
 import type { Forecast } from "../replay/forecast";
 import { isolated } from "../replay/isolation";
 import { blocked } from "../replay/runtime";
-import { HELD_LINE_COUNT_MAX, holdLines } from "../wire/held";
+import { HELD_LINE_COUNT_MAX } from "../replay/state";
 import { encode } from "../wire/protobuf";
 import type { FinishStepResponse, Payloads } from "../wire/schema";
 import { sizeOf } from "../wire/values";
@@ -52,7 +52,7 @@ export class Speculation {
     const { decisions } = this;
     const { run } = this.entry;
     const began = performance.now();
-    holdLines(this.lines);
+    run.heldLines = this.lines;
     try {
       await new Feed(run, this.forecast.events(result), 0).advance();
       decisions.collect();
@@ -65,7 +65,7 @@ export class Speculation {
       await blocked();
       return undefined;
     } finally {
-      holdLines(undefined);
+      run.heldLines = undefined;
       this.isQuick = performance.now() - began < QUICK_MILLISECONDS;
     }
   }
@@ -93,13 +93,7 @@ export class Speculation {
     else this.point.miss();
     run.isLong = response.suggestContinueAsNew;
     run.room.byteCount = entry.byteCount = response.historySizeBytes;
-    for (const write of this.lines) {
-      try {
-        write();
-      } catch (error) {
-        console.error(`the logger has failed for the run ${JSON.stringify(run.workflowId)}:`, error);
-      }
-    }
+    for (const write of this.lines) write();
     if (this.disturbance) this.onDisturbed?.(this.disturbance);
     else run.onDisturbed = this.onDisturbed;
     this.decisions.accept(response.activityTasks, sent);

@@ -5,7 +5,7 @@ import { Feed } from "../replay/feed";
 import { isolated } from "../replay/isolation";
 import { Run } from "../replay/run";
 import { newFailure } from "../wire/failures";
-import { has, type Init } from "../wire/protobuf";
+import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import type { Table } from "../wire/tables";
 import type { Entry } from "./cache";
@@ -16,13 +16,15 @@ import { type Point, QUICK_MILLISECONDS } from "./points";
 
 // A completion with eager attempts is repeated through an outage of this length, because they count even if nobody gets them.
 const REPEAT_MILLISECONDS_MAX = 600_000;
+const UNDO_REFUSAL =
+  "has the option undo, but this server cannot let a compensation wait for its step: " +
+  "use a Raftoral cluster, or call the saga's undo(…) before the step";
 export const COMPLETE = "RespondWorkflowTaskCompleted";
 
 /** It stands outside of `Turn`, so that the callback of a cached run does not keep a task in memory. */
 function newEntry({ worker, disturbances, variables }: Shared, { workflowId, runId }: api.WorkflowExecution): Entry {
   const run = new Run(worker, workflowId);
   run.onDisturbed = (error) => variables.enter(() => disturbances.add(run, runId, error));
-  run.hasStore = worker.client.settings.store !== undefined;
   return { run, byteCount: 0, largeByteCount: 0, startedId: 0, commandByteCount: 0 };
 }
 
@@ -90,7 +92,7 @@ export class Turn {
       if (run.hidesFailure()) throw unawaited(run);
       const { completion, bound, calling, closing } = decisions;
       if (calling) await client.requireObjects(calling.id, worker.app.lease);
-      if (bound) await client.requireUndo(bound.id, worker.app.lease);
+      if (bound) await client.require("pausesSteps", `the step ${bound.id} ${UNDO_REFUSAL}`, worker.app.lease);
       const common = runs.cache.countMax && !worker.isStopping ? runs.stickyFields : runs.plainFields;
       const whole = client.encode(COMPLETE, completion, common);
       decisions.byteCount = whole.length;
@@ -165,12 +167,11 @@ export class Turn {
     const { runs, entry } = this;
     const isSuspect = feed.showsDisturbance() || (!entry.startedId && runs.disturbances.has(this.runId));
     let span = isSuspect ? Math.min(RECURRENCE_MILLISECONDS_MAX, this.worker.app.lease / 2) : 0;
-    for (;;) {
+    do {
       // Each pause leaves half of the time to the later ones.
       span /= 2;
       await expose(entry.run, performance.now() + span);
-      if (await isolated(() => this.decide(feed), runs.variables, entry.run.rejections)) return;
-    }
+    } while (!(await isolated(() => this.decide(feed), runs.variables, entry.run.rejections)));
   }
 
   /** False if the feed has paused. */
@@ -186,7 +187,6 @@ export class Turn {
       completion.messages = await run.ownUpdates().deliver(task.messages, completion.commands);
     this.decisions.collect();
     this.isQuick = performance.now() - began < QUICK_MILLISECONDS;
-    if (!has(task, "queries")) return true;
     for (const id in task.queries)
       completion.queryResults = { ...completion.queryResults, [id]: queryResult(run, task.queries[id]) };
     return true;

@@ -7,7 +7,7 @@ import { encode } from "../../wire/protobuf";
 import { LENIENT } from "../../wire/rules";
 import { checkNames } from "../../wire/settings";
 import { put, sizeOf, take } from "../../wire/values";
-import type { Limits, Startable } from "../host";
+import { type Startable, USUAL_LIMITS } from "../host";
 import { uuid5 } from "../ids";
 import type { Run } from "../run";
 import { itemDigest, START, type Start } from "./messages";
@@ -28,7 +28,6 @@ const REMOTE_SHARE_MAX = 0.8;
 const BUNDLE_BYTE_COUNT_MAX = 512 << 10;
 // A batch begins no further item once its results have this size.
 const RESULT_BYTE_COUNT_MAX = 4 << 20;
-const USUAL_LIMITS = { historyEvents: 51_200, historyBytes: 50 << 20, payloadBytes: 2 << 20 };
 
 interface MapRecord {
   count: number;
@@ -48,7 +47,7 @@ export interface Plan extends MapRecord {
   byteCounts: number[];
 }
 
-export function limitsOf(run: Run): Limits {
+export function limitsOf(run: Run): typeof USUAL_LIMITS {
   return run.host.client?.limits ?? USUAL_LIMITS;
 }
 
@@ -108,7 +107,7 @@ function recordOf(run: Run, id: string, count: number, digest: string, limit: nu
     const record = take(pinned) as MapRecord;
     if (record.digest === digest) return record;
     const error = new Mismatch(
-      `[TMPRL1100] Event ${run.pinEventIds?.get(id)} records ${id} with ${record.count} items, but the function now gives it ` +
+      `[TMPRL1100] Event ${run.pins.get(id)?.eventId} records ${id} with ${record.count} items, but the function now gives it ` +
         `${count} that differ in a value or in their order. Restore the former code, or guard the change with ctx.patched. ` +
         "Read the items in a step, so that each replay gets the same",
     );

@@ -3,9 +3,10 @@
 import { duration } from "../../wire/durations";
 import { MAP_NAME } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
-import { type Command, CommandType, ParentClosePolicy, type Payloads, WorkflowIdReusePolicy } from "../../wire/schema";
+import { type Command, type Payloads, WorkflowIdReusePolicy } from "../../wire/schema";
 import { pack, sizeOf } from "../../wire/values";
 import type { Cancellation } from "../cancellations";
+import { command } from "../commands";
 import { storable } from "../ids";
 import { Operation } from "../operation";
 import { Child } from "../operations";
@@ -52,17 +53,8 @@ export class Member extends Child {
     private readonly start: Start & { input: Payloads },
     private readonly refusalCount = 0,
   ) {
-    const control = storable(`${name}-${refusalCount + 1}`);
-    super(window.run, control, {
-      commandType: CommandType.START_CHILD_WORKFLOW_EXECUTION,
-      startChildWorkflowExecutionCommandAttributes: {
-        ...start,
-        control,
-        parentClosePolicy: ParentClosePolicy.REQUEST_CANCEL,
-        workflowIdReusePolicy: WorkflowIdReusePolicy.ALLOW_DUPLICATE,
-      },
-    });
-    this.inputByteCount = sizeOf(start.input);
+    const workflowIdReusePolicy = WorkflowIdReusePolicy.ALLOW_DUPLICATE;
+    super(window.run, storable(`${name}-${refusalCount + 1}`), true, { ...start, workflowIdReusePolicy });
     window.parts.add(this);
   }
 
@@ -79,7 +71,7 @@ export class Member extends Child {
     const timer = new Errand(
       window,
       "restart",
-      (timerId) => ({ commandType: CommandType.START_TIMER, startTimerCommandAttributes: { timerId, startToFireTimeout } }),
+      (timerId) => command("startTimer", { timerId, startToFireTimeout }),
       () => new Member(window, this.name, this.first, this.start, this.refusalCount + 1),
     );
     timer.isWork = false;
@@ -146,10 +138,7 @@ export abstract class Window extends Operation {
 
   protected send(workflowId: string, data: Buffer): Operation {
     const signal = { execution: { workflowId }, signalName: MAP_NAME, input: pack(data) };
-    return new Errand(this, "signal", (control) => ({
-      commandType: CommandType.SIGNAL_EXTERNAL_WORKFLOW_EXECUTION,
-      signalExternalWorkflowExecutionCommandAttributes: { ...signal, control },
-    }));
+    return new Errand(this, "signal", (control) => command("signalExternalWorkflowExecution", { ...signal, control }));
   }
 
   cancel(cancellation?: Cancellation): void {

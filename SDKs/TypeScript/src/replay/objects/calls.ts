@@ -7,11 +7,12 @@ import type { Model } from "../../wire/models";
 import { DELAY_HEADER, KEYS_HEADER, METHOD_HEADER, SAGA_HEADER } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
 import { type Notes, notesOf, STRICT, withNotes } from "../../wire/rules";
-import { type Command, CommandType, type Failure, type Header, ParentClosePolicy, type Payloads } from "../../wire/schema";
-import { put, sizeOf, take } from "../../wire/values";
+import type { Failure, Header, Payloads } from "../../wire/schema";
+import { put, take } from "../../wire/values";
 import type { Cancellation } from "../cancellations";
 import type { Callable } from "../host";
 import { digest, storable, uuid5 } from "../ids";
+import type { Start } from "../maps/messages";
 import { Child, delayOf, Step } from "../operations";
 import type { Run } from "../run";
 import { differs } from "../verdict";
@@ -71,12 +72,11 @@ export class PlannedCall {
   }
 
   /** The run after a reset derives the same ids, and so joins its calls. */
-  private command(control: string): Init<Command> {
+  private start(): Start {
     const { run, fn, input } = this;
     const { id, delay } = fn.chosen;
-    const isAwaited = this.purpose !== "start";
     const keys = run.nextId(`keys ${this.name} ${id ?? ""} ${this.digest}`);
-    const header = run.headerFor(keys, true, isAwaited);
+    const header = run.headerFor(keys, true, this.purpose !== "start");
     header.fields[METHOD_HEADER] = input.payloads[0];
     if (delay) header.fields[DELAY_HEADER] = delayOf(delay);
     this.isInSaga = run.sagas.size > 0;
@@ -84,11 +84,7 @@ export class PlannedCall {
     this.keys = uuid5(run.originalId, keys);
     const fields = fn.callFields(id ?? this.keys, input);
     this.claim(fields);
-    const parentClosePolicy = isAwaited ? ParentClosePolicy.REQUEST_CANCEL : ParentClosePolicy.ABANDON;
-    return {
-      commandType: CommandType.START_CHILD_WORKFLOW_EXECUTION,
-      startChildWorkflowExecutionCommandAttributes: { ...fields, control, header, parentClosePolicy },
-    };
+    return { ...fields, header };
   }
 
   /** Why the call must not start, if there is a reason. */
@@ -109,7 +105,7 @@ export class PlannedCall {
     const { run, fn } = this;
     const control = storable(run.nextId(this.name));
     const refusal = this.refusal();
-    if (!refusal) return new Call(this, control, this.command(control));
+    if (!refusal) return new Call(this, control, this.start());
     const call = new Call(this, control);
     run.whenBlocked(() => call.end(undefined, errorOf(RunFailed, fn.name, refusal)));
     return call;
@@ -123,12 +119,9 @@ export class Call extends Child {
   constructor(
     private readonly plan: PlannedCall,
     control: string,
-    command?: Init<Command>,
+    start?: Start,
   ) {
-    super(plan.run, control, command);
-    this.isAwaited = plan.purpose !== "start";
-    this.inputByteCount = sizeOf(plan.input);
-    this.workflowId = command?.startChildWorkflowExecutionCommandAttributes?.workflowId ?? "";
+    super(plan.run, control, plan.purpose !== "start", start);
   }
 
   /** With other arguments it may be another call, which would never act. Its keys derive from them, and from a chosen id. */
@@ -138,8 +131,8 @@ export class Call extends Child {
   }
 
   /** An error would make this saga compensate steps that the other run relies on, because both have the same keys. */
-  noteUsedId(): void {
-    if (!this.plan.isInSaga) return;
+  noteRefusal(error: unknown, isIdUsed: boolean): void {
+    if (!isIdUsed || !this.plan.isInSaga) return void this.end(undefined, error);
     this.run.refuse(
       `the id of the call '${this.workflowId}' is in use. If that call has another method or input, terminate this run, and ` +
         "choose other ids. Otherwise another run has made the call in its saga, and may have undone it. This child has started " +
@@ -185,6 +178,6 @@ export class Read extends Step {
     const found = run.read(this, result) as Found;
     let stored = found && model.put(found.state);
     if (stored && found?.removed) stored = withNotes(stored, { removed: found.removed, declared: found.declared });
-    this.end(this.isUnwanted ? undefined : run.ownViews().see(this.id, model, stored, false).value);
+    this.end(this.isUnwanted ? undefined : run.views.see(this.id, model, stored, false).value);
   }
 }

@@ -8,8 +8,8 @@ import { STATE_NAME } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
 import { type Command, EventType, type HistoryEvent, type Payload, type Payloads } from "../../wire/schema";
 import { sizeOf } from "../../wire/values";
+import { marker } from "../commands";
 import type { ServedClass } from "../host";
-import { marker } from "../markers";
 import type { RunState } from "../state";
 
 // A state before the codec. The server has the same limit after it.
@@ -88,7 +88,7 @@ export class Holder {
   private load(stored?: Payload): void {
     const { model } = this.served;
     try {
-      this.loaded = this.run.ownViews().see(`state-${++this.loadCount}`, model, stored, true);
+      this.loaded = this.run.views.see(`state-${++this.loadCount}`, model, stored, true);
       this.state = this.loaded.value;
       this.findLostField = stored && watchUnknown(this.loaded);
       if (!stored) this.blank = model.pack(this.state);

@@ -1,7 +1,8 @@
-// The markers that the SDK records. A replay reads them ahead of the code, and never matches them with commands.
+// The commands of a run. A replay reads markers ahead of the code, and never matches them with commands.
 
 import type { Init } from "../wire/protobuf";
 import { type Command, CommandType, type Payloads } from "../wire/schema";
+import { constantName } from "../wire/settings";
 import { put } from "../wire/values";
 import { cut } from "./ids";
 
@@ -9,6 +10,16 @@ import { cut } from "./ids";
 export const PATCH_MARKER = "core_patch";
 // The text of a summary. The rest is cut, because a server may refuse a payload of over 400 bytes.
 const SUMMARY_BYTE_COUNT_MAX = 180;
+
+type Name = { [K in keyof Command]: K extends `${infer N}CommandAttributes` ? N : never }[keyof Command];
+const kinds: Partial<Record<Name, { commandType: CommandType; field: string }>> = {};
+
+/** Its type and the field of its attributes follow from its name. */
+export function command<N extends Name>(name: N, attributes: Init<Command[`${N}CommandAttributes`]>): Init<Command> {
+  kinds[name] ??= { commandType: Reflect.get(CommandType, constantName(name)), field: `${name}CommandAttributes` };
+  const { commandType, field } = kinds[name] as NonNullable<(typeof kinds)[Name]>;
+  return { commandType, [field]: attributes };
+}
 
 /** JSON at most doubles the size of the result. */
 export function brief(text: string): string {
@@ -20,5 +31,5 @@ export function summarized(command: Init<Command>, text: string): Init<Command> 
 }
 
 export function marker(markerName: string, details: Record<string, Payloads> = {}): Init<Command> {
-  return { commandType: CommandType.RECORD_MARKER, recordMarkerCommandAttributes: { markerName, details } };
+  return command("recordMarker", { markerName, details });
 }

@@ -6,7 +6,7 @@ from ._client.descriptions import RunDescription, StepInfo, WaitInfo
 from ._client.handle import Handle
 from ._client.lists import RunInfo, Status
 from ._client.objects import BoundMethod, Method, ObjectClass
-from ._client.schedule_handle import ScheduleHandle
+from ._client.schedules import ScheduleHandle
 from ._client.streams import Chunk
 from ._errors import CallError, Failed, IdInUse, RetryLater, RunFailed, StepFailed, TimedOut, UsageError
 from ._replay.context import Context

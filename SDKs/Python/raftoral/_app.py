@@ -9,14 +9,14 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, 
 from datetime import timedelta
 from typing import Any, Concatenate, Literal, ParamSpec, Protocol, TypeVar, Unpack, overload
 
-from ._client.blocking import BlockingClient
+from ._client.blocking import BlockingClient, Caller
 from ._client.client import Client
 from ._client.functions import Startable, check_body, check_key
 from ._client.handle import Handle
 from ._client.limits import Limits
 from ._client.lists import Page, RunInfo, Selection, Status
 from ._client.objects import ObjectClass
-from ._client.schedule_handle import ScheduleHandle, set_schedule
+from ._client.schedules import ScheduleHandle, set_schedule
 from ._client.starts import pack_input, start
 from ._errors import UsageError
 from ._replay.context import Context
@@ -27,9 +27,7 @@ from ._wire.attributes import Attributes
 from ._wire.messages import Duration, seconds
 from ._wire.references import STORE_LEASE_SECONDS
 from ._wire.settings import ConnectOptions, Settings, check_names
-from ._worker.lazy import serving
-from ._worker.redirect import Redirect
-from ._worker.worker import ServeOptions, Worker
+from ._worker.worker import ServeOptions, Worker, serving
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -43,6 +41,15 @@ _blocks: contextvars.ContextVar[tuple[tuple["App", Client], ...]] = contextvars.
 
 def _target(client: Client) -> object:
     return client.settings.namespace, frozenset(client.settings.addresses)
+
+
+class Redirect(Caller, Protocol):
+    """What an app needs to know of the test that serves it."""
+
+    def takes(self, settings: Settings, has_address: bool) -> bool: ...
+    def replaces(self, client: Client) -> bool: ...
+    def guest(self) -> Client: ...
+    def block(self, options: ServeOptions | None) -> contextlib.AbstractAsyncContextManager[None]: ...
 
 
 class Function(Startable[P, R_co]):

@@ -13,6 +13,7 @@ import contextlib
 import os
 import re
 import shutil
+import uuid
 from collections.abc import AsyncIterator, Callable, Mapping
 from typing import Any, Self, Unpack
 
@@ -21,16 +22,19 @@ from ._client.blocking import BlockingClient
 from ._client.loops import LoopThread
 from ._errors import UsageError
 from ._testing.histories import replay
-from ._testing.namespaces import own_namespace
 from ._testing.redirects import Redirect
 from ._testing.server import program
 from ._testing.strict import StrictClient
+from ._wire import schema as pb
+from ._wire.channel import Channel
 from ._wire.messages import Duration
 from ._wire.settings import Settings, check_names
 from ._worker.worker import ServeOptions
 
 __all__ = ["BlockingEnvironment", "Environment", "replay", "serve", "serve_blocking"]
 Replacements = Mapping[str, Callable[..., Any]] | None
+# This retention keeps all runs.
+_RETENTION = {"seconds": 876_000 * 3_600}
 
 
 class Environment:
@@ -88,6 +92,21 @@ async def _server(namespace: str) -> AsyncIterator[str]:
 
 
 @contextlib.asynccontextmanager
+async def _own_namespace(settings: Settings) -> AsyncIterator[str]:
+    """Keeps tests apart that share a server. It is deleted afterwards, because a run without a worker would keep the server from skipping time."""
+    channel, name = Channel(settings), f"test-{uuid.uuid4()}"
+    with contextlib.closing(channel):
+        await channel.open()
+        await channel.exchange(
+            pb.RegisterNamespace, pb.RegisterNamespaceRequest(namespace=name, workflow_execution_retention_period=_RETENTION)
+        )
+        try:
+            yield name
+        finally:
+            await channel.exchange(pb.DeleteNamespace, pb.DeleteNamespaceRequest(namespace=name))
+
+
+@contextlib.asynccontextmanager
 async def serve(
     app: App, *others: App, steps: Replacements = None, redirect_all: bool = True, **options: Unpack[ServeOptions]
 ) -> AsyncIterator[Environment]:
@@ -103,7 +122,7 @@ async def serve(
         if not (address := os.environ.get("RAFTORAL_TEST_SERVER")):
             address = await stack.enter_async_context(_server(given["namespace"]))
         elif "namespace" not in options:
-            given["namespace"] = await stack.enter_async_context(own_namespace(Settings(address, given)))
+            given["namespace"] = await stack.enter_async_context(_own_namespace(Settings(address, given)))
         mistake: asyncio.Future[BaseException] = asyncio.get_running_loop().create_future()
         for one in *others, app:
             client = StrictClient(Settings(address, given), mistake)

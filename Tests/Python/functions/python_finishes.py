@@ -10,7 +10,7 @@ import time
 
 import raftoral
 from raftoral import attempt
-from raftoral._worker.rescue import Rescue
+from raftoral._worker.finishes import Rescue
 
 from functions.sealing import Sealing
 

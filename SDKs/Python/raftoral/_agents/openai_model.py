@@ -22,9 +22,8 @@ from pydantic_core import from_json
 
 from .._worker.attempt import attempt
 from . import readings
-from .agent_run import KNOWN_TOOLS, AgentRun
+from .agent_run import KNOWN_TOOLS, AgentRun, ProviderIds, own_id
 from .bodies import CUT_STREAM, encodable
-from .call_ids import ProviderIds, own_id
 from .openai_parsers import Parsing
 
 

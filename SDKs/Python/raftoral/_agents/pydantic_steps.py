@@ -28,9 +28,8 @@ from .._errors import Unstorable
 from .._replay.internals import running_loop
 from .._worker.attempt import attempt
 from . import readings
-from .agent_run import KNOWN_TOOLS, AgentRun, parsed
+from .agent_run import KNOWN_TOOLS, AgentRun, ProviderIds, own_id, parsed
 from .bodies import CUT_STREAM, as_async, encodable
-from .call_ids import ProviderIds, own_id
 from .pydantic_callbacks import raw_output
 from .pydantic_parsers import Parsing
 

@@ -19,7 +19,7 @@ from .handle import Handle
 from .lists import PAGE_RUN_COUNT_MAX, Page, RunInfo, Selection, Status
 from .loops import LoopThread, start_loop
 from .objects import ObjectClass
-from .schedule_handle import ScheduleHandle, set_schedule
+from .schedules import ScheduleHandle, set_schedule
 from .starts import pack_input, start
 from .streams import Chunk
 

@@ -1,4 +1,4 @@
-"""The schedules that functions declare."""
+"""The schedules that functions declare, and those that code creates with arguments."""
 
 import asyncio
 import re
@@ -6,17 +6,24 @@ import uuid
 from datetime import timedelta
 from typing import Any
 
-from .._errors import CallError, UsageError, log
+from .._errors import CallError, UsageError, ignoring, log
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.channel import PASSING_CODES
 from .._wire.formats import REFERENCES_HEADER
 from .._wire.messages import duration
 from .client import Client
-from .functions import Target
+from .functions import Target, is_own
+from .handle import client_of
+from .starts import Input
+from .writes import REPEAT, Write
 
 _RETRY_SECONDS = 1
 _ROLE_REMEDY = "serve the app once with the role application or operator"
+# How often one call tries to replace a schedule that others change at the same time.
+REPLACEMENT_COUNT_MAX = 20
+# The longest random pause grows by this with each try.
+_BACKOFF_SECONDS = 0.05
 
 
 def check_cron(function: Target, when: str | timedelta) -> None:
@@ -132,3 +139,103 @@ class Declarations:
     def cancel(self) -> None:
         for task in self.tasks.values():
             task.cancel()
+
+
+async def _describe_own(client: Client, function: Target, id: str) -> pb.DescribeScheduleResponse:
+    """Refuses the schedule of another function. The arguments stay encoded."""
+    client.check_caller()
+    known = await client.channel.exchange(pb.DescribeSchedule, pb.DescribeScheduleRequest(namespace=client.settings.namespace, schedule_id=id))
+    action = known.schedule.action.start_workflow
+    if (action.workflow_type.name, action.task_queue.name) != (function.name, function._queue):
+        raise UsageError(
+            f"the schedule {id!r} starts '{action.workflow_type.name}' in the queue '{action.task_queue.name}', "
+            f"and not '{function.name}' in '{function._queue}': choose another id"
+        )
+    return known
+
+
+def _check(function: Target, id: str, when: str | timedelta) -> None:
+    if unfit := function._options.keys() & {"id", "reuse", "delay", "signal"}:
+        raise UsageError(f"the schedule {id!r} cannot have the option {min(unfit)}, which is for a single start: leave it out")
+    if id == f"{function._queue}/{function.name}":
+        raise UsageError(f"the id {id!r} is reserved for the schedule that the function declares: choose another one")
+    if not isinstance(when, str | timedelta):
+        raise UsageError(
+            f"the argument `when` of the schedule {id!r} is {when!r:.100}: "
+            "pass a cron expression, or an interval such as timedelta(hours=1)"
+        )
+    check_cron(function, when)
+
+
+async def set_schedule(client: Client, function: Target, id: str, when: str | timedelta, given: Input) -> "ScheduleHandle":
+    """A schedule that exists keeps its pause and its policies."""
+    _check(function, id, when)
+    action = pb.NewWorkflowExecutionInfo(
+        workflow_id=id, input=given.arguments, workflow_task_timeout=duration(function._app._lease), **function._start_fields(given.key)
+    )
+    if is_own(function):
+        values.put(None, action.header.fields[REFERENCES_HEADER])
+    await function._app._limits.declare(client)
+    with Write("the change of", id, REPEAT, "schedule"):
+        for count in range(1, REPLACEMENT_COUNT_MAX + 1):
+            try:
+                await _store(client, function, id, {"spec": spec_of(when), "action": {"start_workflow": action}})
+                break
+            except CallError as error:
+                if count == REPLACEMENT_COUNT_MAX or error.code not in ("ALREADY_EXISTS", "NOT_FOUND", "FAILED_PRECONDITION"):
+                    raise
+            await asyncio.sleep(client.channel.random.random() * count * _BACKOFF_SECONDS)
+    return ScheduleHandle(function, id, client)
+
+
+async def _store(client: Client, function: Target, id: str, schedule: dict[str, object]) -> None:
+    fields: dict[str, Any] = {"schedule_id": id, "identity": client.identity, "request_id": str(uuid.uuid4())}
+    known = None
+    with ignoring("NOT_FOUND"):
+        known = await _describe_own(client, function, id)
+    if known is None:
+        await client.call(pb.CreateSchedule, pb.CreateScheduleRequest(schedule=schedule, **fields))
+    else:
+        # Without the token, the update could undo a pause that came after the read.
+        schedule = {**schedule, "state": known.schedule.state, "policies": known.schedule.policies}
+        await client.call(pb.UpdateSchedule, pb.UpdateScheduleRequest(schedule=schedule, conflict_token=known.conflict_token, **fields))
+
+
+class ScheduleHandle:
+    """A reference to a schedule. Its methods raise `CallError` if a request fails, and `UsageError` for another function's schedule."""
+
+    def __init__(self, function: Target, id: str, client: Client | None = None) -> None:
+        self.id, self._function, self._own_client = id, function, client
+
+    def __repr__(self) -> str:
+        return f"<ScheduleHandle of {self._function.name} {self.id!r}>"
+
+    async def pause(self) -> None:
+        """Starts no runs until `resume`. The times in between are skipped."""
+        await self._patch("the pause of", pb.SchedulePatch(pause="paused by the application"), REPEAT)
+
+    async def resume(self) -> None:
+        await self._patch("the resumption of", pb.SchedulePatch(unpause="resumed by the application"), REPEAT)
+
+    async def trigger(self) -> None:
+        """Starts one run now, also during a pause. If a run of the schedule is open, the new one waits for its end."""
+        patch = pb.SchedulePatch(trigger_immediately={"overlap_policy": pb.SCHEDULE_OVERLAP_POLICY_BUFFER_ALL})
+        await self._patch("the trigger of", patch, "A second call could start a second run, so first check 'raftoral schedule describe'")
+
+    async def delete(self) -> None:
+        """Removes the schedule, if it exists. Its runs continue."""
+        with ignoring("NOT_FOUND"):
+            client = await self._checked_client()
+            with Write("the deletion of", self.id, REPEAT, "schedule"):
+                await client.call(pb.DeleteSchedule, pb.DeleteScheduleRequest(schedule_id=self.id, identity=client.identity))
+
+    async def _checked_client(self) -> Client:
+        client = client_of(self._function, self._own_client, "schedule", self.id)
+        await _describe_own(client, self._function, self.id)
+        return client
+
+    async def _patch(self, what: str, patch: pb.SchedulePatch, remedy: str) -> None:
+        client = await self._checked_client()
+        request = pb.PatchScheduleRequest(schedule_id=self.id, patch=patch, identity=client.identity, request_id=str(uuid.uuid4()))
+        with Write(what, self.id, remedy, "schedule"):
+            await client.call(pb.PatchSchedule, request)

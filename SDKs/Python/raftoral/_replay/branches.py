@@ -1,9 +1,16 @@
-"""Which tasks a failing saga may cancel. One that its block has created may serve others, as the consumer of a queue does."""
+"""The tasks of a function, as a failing saga, a cancelled task group and a return treat them.
 
+A task that a saga's block has created may serve others, as the consumer of a queue does. A task gets its cancellation only when its
+step has ended, and until then it cannot pass that on to its task group. A return waits for open work, and cancels leftover waits.
+"""
+
+import asyncio
 import os
 
-from .loop import Task
-from .state import RunState
+from . import internals
+from .loop import Future, Task, current_task
+from .state import Operation, RunState
+from .updates import UpdateScope
 
 
 def _is_own(task: Task, saga: object) -> bool:
@@ -26,3 +33,37 @@ def own_branches(run: RunState, saga: object) -> list[Task]:
                 "`finally` within the block, or use a TaskGroup there. If it serves other code, create it before the saga"
             )
     return own
+
+
+def _delaying(task: Task | None) -> list[Operation]:
+    """The operations that keep a cancellation from a group around this task. A task that has its own may clean up."""
+    while task and not task.cancelling():
+        if isinstance(host := task.group_host, Task) and host.cancelling():
+            awaited = internals.awaited_leaves(host)
+            if found := [one for one in awaited if isinstance(one, Operation) and one.is_unwanted and not one.done()]:
+                return found
+        task = task.parent
+    return []
+
+
+async def await_cancellation(run: RunState) -> None:
+    """Holds new work back until it is known whether such a cancellation reaches it."""
+    while run.rules.checks_blocks and (operations := _delaying(current_task(run))):
+        await asyncio.wait(operations)
+        run.idle_waiters.append(idle := Future(run))
+        await idle
+
+
+def has_wanted_work(run: RunState) -> bool:
+    return any(one.is_work and not one.is_unwanted for one in run.open.values())
+
+
+def _is_idle(task: Task) -> bool:
+    return isinstance(awaited := internals.awaited_future(task), Future) and awaited.is_wait
+
+
+def cancel_leftovers(tasks: list[Task], spares_working: bool) -> bool:
+    """Cancels each task once, and returns whether there was any. A task that waits for another one may still get its turn to work."""
+    wanted = [task for task in tasks if not (task.is_unwanted or task.scopes and isinstance(task.scopes[0], UpdateScope))]
+    cancelled = [task for task in wanted if (not spares_working or _is_idle(task)) and task.cancel()]
+    return bool(cancelled)

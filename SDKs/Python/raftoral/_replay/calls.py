@@ -1,16 +1,18 @@
-"""Steps, activities and children, with their options."""
+"""Steps, activities, children and reads of objects, with their options."""
 
 import contextvars
 import functools
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, ParamSpec, TypeVar, Unpack, cast, overload
 
+from .._errors import CallError, UsageError
 from .._wire import schema as pb
 from .._wire.messages import command, duration
+from .._wire.object_ids import object_id
 from .._wire.rules import digest
 from . import results
-from .definitions import Definition
-from .groups import await_cancellation
+from .branches import await_cancellation
+from .definitions import ClassDefinition, Definition
 from .internals import running_loop
 from .loop import Future, current_task
 from .objects.calls import prepare_call
@@ -24,6 +26,8 @@ R = TypeVar("R")
 C = TypeVar("C", bound="Calls")
 M = TypeVar("M", bound=Callable[..., Coroutine[Any, Any, Any]])
 _DEFAULTS = StepOptions()
+# A read has no effect, so it outlasts any outage.
+_READ_OPTIONS = StepOptions(attempts=1_000_000_000, backoff_max=10)
 
 
 def must_be_awaited(method: M) -> M:
@@ -182,3 +186,26 @@ def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: d
     if run.host.observer:
         run.host.observer(run, child.id, (child.workflow_id, args, kwargs))
     return child
+
+
+async def read_state(run: Run, objects: ClassDefinition, key: str) -> Any:
+    """A step records the stored payload, so that any run can read it strictly."""
+
+    async def read_object(key: str) -> bytes:
+        try:
+            # Only a worker runs steps.
+            return (await objects._fetch(vars(run.host)["client"], key)).SerializeToString()
+        except UsageError as error:
+            # That would end the retries, and the function could catch it.
+            raise CallError("FAILED_PRECONDITION", str(error)) from None
+
+    run.check_access()
+    object_id(objects.name, key)
+    pin_key = run.next_id(name := f"read {objects.name} {key}")
+    calls = Calls(run, _READ_OPTIONS, name)
+    calls._is_own = True
+    data = await calls._step(read_object, (key,), {}, None, contextvars.copy_context())
+    try:
+        return objects._state.read(pb.Payload.FromString(data), run, pin_key)[0]
+    except Exception as error:  # noqa: BLE001
+        run.stall(error)

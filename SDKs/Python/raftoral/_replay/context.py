@@ -16,20 +16,19 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.attributes import reserved_refusal
 from .._wire.messages import Duration, command, seconds
+from .._wire.names import PROGRESS_MEMO
 from .._wire.rules import digest
 from . import results
 from .blocks import Saga
-from .calls import Calls, as_child, begin_child, must_be_awaited
+from .branches import await_cancellation
+from .calls import Calls, as_child, begin_child, must_be_awaited, read_state
 from .definitions import ClassDefinition, Readable, TypedDefinition
-from .groups import await_cancellation
 from .held_lines import holdable
 from .internals import calling_line, running_loop
 from .loop import current_task
 from .maps.batches import Batches
 from .maps.plan import plan_map
-from .objects.reads import read_state
 from .operations import CancelRequest, now
-from .progress import show
 from .run import ContinueAsNew, Run
 from .saga import SagaState, is_within_saga
 from .signals import NOTHING
@@ -40,6 +39,8 @@ R = TypeVar("R")
 D = TypeVar("D")
 T = TypeVar("T")
 _MISSING: Any = object()
+# Its JSON. Each row of a list carries it.
+PROGRESS_BYTE_COUNT_MAX = 2 << 10
 
 
 class _RunLogger(logging.LoggerAdapter[logging.Logger]):
@@ -253,8 +254,18 @@ class Context(Calls):
 
     def set_progress(self, progress: object) -> None:
         """Shows up to 2 KiB of JSON to lists and handles, without a worker. No codec encodes it. None removes it."""
-        self._run.check_access()
-        show(self._run, progress)
+        run = self._run
+        run.check_access()
+        data = run.convert(values.to_json, progress)
+        if len(data) > PROGRESS_BYTE_COUNT_MAX:
+            run.refuse(f"the progress has {len(data)} bytes, and may have {PROGRESS_BYTE_COUNT_MAX}: offer the details by ctx.on_query")
+        # It is a memo, so that readers need no worker, and no replay compares it.
+        values.put_json(data, (memo := pb.Memo()).fields[PROGRESS_MEMO])
+        run.memo = None if progress is None else memo
+        if not run.is_replaying:
+            # Readers see only the last value of a workflow task.
+            run.notes[:] = [note for note in run.notes if note.command_type != pb.COMMAND_TYPE_MODIFY_WORKFLOW_PROPERTIES]
+            run.notes.append(command("modify_workflow_properties", upserted_memo=memo))
 
     @property
     def should_continue_as_new(self) -> bool:

@@ -6,8 +6,7 @@ from typing import Any, ParamSpec, Protocol, TypedDict, TypeVar
 
 from .._wire import schema as pb
 from .._wire import values
-from .._wire.attributes import Attributes, pack_attributes
-from .._wire.flow_keys import Key, key_attribute, key_text
+from .._wire.attributes import Attributes, Key, key_attribute, key_text, pack_attributes
 from .._wire.messages import Duration, duration
 from .._wire.object_ids import Callee
 from .._wire.rules import LENIENT, STRICT, Rules

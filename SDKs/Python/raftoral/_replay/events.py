@@ -7,10 +7,9 @@ from typing import Any
 from .._errors import Mismatch, RunFailed, StepFailed
 from .._wire import schema as pb
 from .._wire.failures import ending, error_of
-from .._wire.names import MAP_NAME, PAUSE_SOURCE, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL
+from .._wire.names import MAP_NAME, PAUSE_SOURCE, PROGRESS_MEMO, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL
 from .._wire.object_ids import is_call_id
 from .._wire.rules import recorded_rules
-from . import progress
 from .context import Context
 from .ids import well_formed
 from .objects.context import ObjectContext
@@ -67,8 +66,8 @@ def _inherit(run: Run, attributes: pb.SearchAttributes) -> None:
 @_on("workflow_execution_started")
 def _started(run: Run, event: pb.WorkflowExecutionStartedEventAttributes, _: int) -> None:
     run.start(event, ObjectContext if run.holder else Context)
-    if event.HasField("memo"):
-        progress.inherit(run, event.memo)
+    if event.HasField("memo") and PROGRESS_MEMO in event.memo.fields:
+        run.memo = pb.Memo(fields={PROGRESS_MEMO: event.memo.fields[PROGRESS_MEMO]})
     if event.HasField("search_attributes"):
         _inherit(run, event.search_attributes)
 

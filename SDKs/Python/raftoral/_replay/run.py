@@ -13,18 +13,18 @@ from typing import Any
 from .._errors import UsageError, business_failure
 from .._wire import schema as pb
 from .._wire import values
+from .._wire.attributes import key_attribute, stored_key
 from .._wire.codec import TRACE_HEADER
 from .._wire.failures import failure_of
-from .._wire.flow_keys import key_attribute, stored_key
 from .._wire.formats import FORMAT_HEADERS, has_format_header
 from .._wire.messages import Duration, command, duration
 from .._wire.names import DELAY_HEADER, HELD_HEADER, KEYS_HEADER, SEED_HEADER, SIGNALS_HEADER
 from . import internals, results
+from .branches import cancel_leftovers, has_wanted_work
 from .definitions import Host
 from .draws import Draws
 from .generators import Generators
 from .ids import Places
-from .leftovers import cancel_leftovers, has_wanted_work
 from .loop import IO_REMEDY, Task
 from .maps.messages import MapState
 from .objects.holder import Holder

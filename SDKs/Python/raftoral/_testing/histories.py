@@ -23,8 +23,7 @@ from .._wire.codec import Codec, convert
 from .._wire.pool import pool
 from .._wire.settings import read_text
 from .._wire.stores import Location, open_store
-from .._wire.survey import survey
-from .._wire.transfers import Transfers
+from .._wire.transfers import Transfers, survey
 
 
 class _Host:

@@ -1,6 +1,10 @@
-"""Search attributes as payloads, and as conditions of a filter. docs/reference/lists.md has the syntax of filters."""
+"""Search attributes as payloads, and as conditions of a filter. docs/reference/lists.md has the syntax of filters.
+
+One of them is the key by which limits tell customers apart. The queued steps of a run have it as their fairness key.
+"""
 
 import enum
+import hashlib
 import json
 import math
 import re
@@ -10,7 +14,7 @@ from typing import Any, TypeAlias
 
 from .._errors import UsageError
 from . import schema as pb
-from .flow_keys import key_text
+from . import values
 from .names import KEY_ATTRIBUTE
 
 Attributes: TypeAlias = Mapping[str, str | float | bool | uuid.UUID | enum.Enum | Sequence[str | uuid.UUID | enum.Enum]]
@@ -22,6 +26,32 @@ _RESERVED = re.compile(
 # UTF-8 has none, and the server would take different ones for the same character.
 _SURROGATE = re.compile("[\ud800-\udfff]")
 _ESCAPES = str.maketrans({"\\": "\\\\", "'": "''", "\0": "\\0"})
+# The most that a fairness key may have. A longer key is replaced by its SHA-256, as in the other SDK.
+KEY_BYTE_COUNT_MAX = 64
+
+Key = str | int | uuid.UUID | enum.Enum
+
+
+def key_text(key: object, function_name: str) -> str:
+    key = key.value if isinstance(key, enum.Enum) else key
+    if isinstance(key, bool) or not isinstance(key, str | int | uuid.UUID):
+        raise UsageError(f"the key of {function_name} is of the type {type(key).__name__}: return a str, an int or a UUID")
+    data = _SURROGATE.sub("\ufffd", str(key)).encode()
+    return data.decode() if len(data) <= KEY_BYTE_COUNT_MAX and 0 not in data else hashlib.sha256(data).hexdigest()
+
+
+def key_attribute(key: str | None) -> dict[str, pb.Payload]:
+    return {} if key is None else {KEY_ATTRIBUTE: values.pack(key).payloads[0]}
+
+
+def stored_key(attributes: pb.SearchAttributes) -> str | None:
+    """Any client can set the attribute, so it may hold no key."""
+    if KEY_ATTRIBUTE not in attributes.indexed_fields:
+        return None
+    try:
+        return key_text(values.from_json(attributes.indexed_fields[KEY_ATTRIBUTE].data), "a run")
+    except (UsageError, ValueError):
+        return None
 
 
 def _is_text(value: object) -> bool:

@@ -16,10 +16,10 @@ from .formats import NEWEST_FORMAT, Format
 from .names import NOTES_KEY, SEALED_NOTES_KEY
 from .sets import HAS_FIXED_SEED, with_sorted_sets
 from .stored import notes
-from .stored.accepted import copy_of
 from .stored.annotations import annotations, unwrapped
 from .stored.gaps import records_in
 from .stored.hints import ANY, Hint, hint_of
+from .stored.notes import copy_of
 from .stored.pins import Pin
 from .stored.results import call_hint
 from .stored.shapes import ATOMS, Problem, TooDeep, ValidatorBug

@@ -9,8 +9,8 @@ from .names import NOTES_KEY
 from .rules import STRICT, Pins, admits
 from .stored.alterations import Alterations
 from .stored.building import problem_of
+from .stored.gaps import REMEDY, retired
 from .stored.hints import hint_of
-from .stored.removals import REMEDY, retired
 from .stored.shapes import Problem
 from .stored.unknown import REPLAY_REMEDY, UnknownFields
 from .values import pack, take

@@ -14,7 +14,15 @@ from . import schema as pb
 from . import values
 from .codec import Boxes, Codec, change_all, payloads_of, repack
 from .names import STREAM_SIGNAL
-from .references import INLINE_BYTE_COUNT_MAX, OBJECT_BYTE_COUNT_MAX, Reference, checksum, new_name, reference_in
+from .references import (
+    INLINE_BYTE_COUNT_MAX,
+    OBJECT_BYTE_COUNT_MAX,
+    REFERENCE_ENCODING,
+    Reference,
+    checksum,
+    new_name,
+    reference_in,
+)
 from .stores import Folder, Remote
 
 # The transfers of one connection. Further ones wait.
@@ -30,6 +38,8 @@ _RETRY_SECONDS_MIN, _RETRY_SECONDS_MAX = 0.1, 10
 _REFERENCE_BYTE_COUNT = 256
 
 T = TypeVar("T")
+# With more bytes in the store, a run is advised to continue as new. Replays depend on this number, so it must not change.
+LONG_BYTE_COUNT = 256 << 20
 
 
 async def _all(works: Iterable[Awaitable[None]]) -> None:
@@ -62,6 +72,22 @@ class Found:
         for payload in payloads_of(message, self.boxes, "references"):
             self.places.append((payload, reference := reference_in(payload)))
             self.byte_count += reference.size
+
+
+def survey(events: Iterable[pb.HistoryEvent], earlier_byte_count: int = 0) -> Found:
+    """Finds the large values that a replay needs. Also adds the advice to the events, because the server sees only the size of the references."""
+    found = Found()
+    for event in events:
+        if event.event_type == pb.EVENT_TYPE_WORKFLOW_TASK_STARTED:
+            if earlier_byte_count + found.byte_count > LONG_BYTE_COUNT:
+                event.workflow_task_started_event_attributes.suggest_continue_as_new = True
+        elif REFERENCE_ENCODING in event.SerializeToString():
+            if event.event_type == pb.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED:
+                # No function reads the outcome of a schedule's former run, whose objects may be gone.
+                event.workflow_execution_started_event_attributes.ClearField("last_completion_result")
+                event.workflow_execution_started_event_attributes.ClearField("continued_failure")
+            found.add(event)
+    return found
 
 
 class Transfers:

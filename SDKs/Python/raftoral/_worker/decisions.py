@@ -1,7 +1,10 @@
 """The commands that a run's history lacks, and what follows once the server has them. The workflow task may be real or assumed."""
 
-from collections.abc import Callable, Sequence
+import asyncio
+from collections.abc import Callable, Coroutine, Sequence
+from typing import Any, Protocol
 
+from .._replay.definitions import Host
 from .._replay.forecast import forecast_after
 from .._replay.history import has_unsent_records, seen_marker
 from .._replay.objects.calls import ObjectCall
@@ -10,9 +13,14 @@ from .._replay.run import Run
 from .._replay.state import Operation
 from .._replay.waits import check_waits, wait_marker
 from .._wire import schema as pb
-from .cache import Entry
+from .._wire.channel import Channel
+from .cache import Cache, Entry
+from .large_values import LargeValues
 from .map_results import is_small, sends_results
-from .owners import TaskOwner
+from .points import Points
+from .polls import Poller
+from .stalls import Stalls
+from .steps import Steps
 
 # The steps, children and sent signals that a run has open. Further ones wait in the worker.
 OPEN_WORK_COUNT_MAX = 1_000
@@ -27,6 +35,31 @@ COMPLETION_SECONDS = 30.0
 _REPEAT_SECONDS_MIN = 2
 _EVENTS_OF_STEP = 6
 Completion = pb.RespondWorkflowTaskCompletedRequest
+
+
+class RunWorker(Host, Poller, Protocol):
+    channel: Channel
+    loop: asyncio.AbstractEventLoop
+    sticky_queue: dict[str, Any]
+    steps: Steps
+
+
+class TaskOwner(Protocol):
+    worker: RunWorker
+    cache: Cache
+    large: LargeValues
+    points: Points
+    stalls: Stalls
+    makes_forecasts: bool
+    version_fields: bytes
+    plain_fields: bytes
+    sticky_fields: bytes
+
+    def new_run(self, execution: pb.WorkflowExecution) -> Run: ...
+    def after(self, work: Coroutine[Any, Any, Any], then: Callable[[Any, BaseException | None], None]) -> None: ...
+    async def history(self, execution: pb.WorkflowExecution, token: bytes = b"") -> list[pb.HistoryEvent]: ...
+    def release(self, run_id: str, result: pb.Payloads | None) -> None: ...
+    def end_task(self, run_id: str) -> None: ...
 
 
 def repeat_seconds(lease: float) -> float:

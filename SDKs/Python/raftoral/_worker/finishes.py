@@ -1,22 +1,102 @@
 """Reports a result by `FinishStep`, which also fetches the next workflow task, or carries its decisions."""
 
+import asyncio
+import contextlib
 import os
+import threading
+import time
 
 from .._errors import CallError, UsageError
 from .._replay.forecast import Forecast
+from .._replay.held_lines import HeldLines
 from .._wire import schema as pb
-from .._wire.channel import Call
+from .._wire.channel import Call, Channel
 from .._wire.references import REFERENCE_ENCODING
-from .decisions import JOINED_BYTE_COUNT_MAX, repeat_seconds
+from .cache import Entry
+from .decisions import JOINED_BYTE_COUNT_MAX, Completion, Decisions, TaskOwner, repeat_seconds
 from .execution import Execution
+from .points import Point
 from .reports import Completed, Delivery
-from .rescue import Rescue
 from .runs import Runs
-from .speculation import Speculation
 
 # After a refusal of the call, such as a proxy's, a worker uses the separate calls for this long.
 REFUSED_SECONDS = 60
 _MODE_VARIABLE = "RAFTORAL_STEP_CALLS"
+
+
+class Rescue:
+    """Delivers a result from another thread, while the code that follows its step blocks the event loop."""
+
+    # The result on which the event loop is deciding, and the one that the last look has found.
+    waiting: Delivery | None = None
+    seen: Delivery | None = None
+
+    def look(self) -> None:
+        """The watchdog's thread calls it at intervals."""
+        delivery = self.waiting
+        if delivery and delivery is self.seen and not delivery.is_duplicated:
+            delivery.is_duplicated = True
+            threading.Thread(target=lambda: asyncio.run(_deliver(delivery)), name="raftoral-rescue", daemon=True).start()
+        self.seen = delivery
+
+
+async def _deliver(delivery: Delivery) -> None:
+    """The server takes one result for an attempt, so this call may race with the event loop's. That one reports any failure."""
+    blocked = delivery.lease.client.channel
+    with contextlib.closing(Channel(blocked.settings)) as channel, contextlib.suppress(CallError):
+        channel.peers.token, channel.peers.offset = blocked.peers.token, blocked.peers.offset
+        channel.turn = blocked.turn
+        await channel.exchange(pb.RespondActivityTaskCompleted, Completed.FromString(delivery.data))
+
+
+class Speculation(Decisions):
+    """A workflow task that the worker assumes. Until the server confirms it, the run's tasks, queries and log lines wait."""
+
+    def __init__(self, runs: TaskOwner, run_id: str, entry: Entry, forecast: Forecast, point: Point) -> None:
+        Decisions.__init__(self, runs, run_id, entry, forecast.started_id)
+        self.forecast, self.point = forecast, point
+        self.lines = HeldLines()
+
+    def decide(self, result: pb.Payloads, byte_count: int) -> bytes | None:
+        """Returns the encoded fields of the request that have the decisions, or None if these need a real workflow task."""
+        run, began = self.entry.run, time.monotonic()
+        completion: Completion | bytes | None
+        self.entry.byte_count += byte_count
+        try:
+            with self.lines:
+                self.forecast.assume(run, result)
+                if (completion := self.usual_commands(run)) is None:
+                    self.add_commands(run, completion := Completion())
+        except KeyboardInterrupt:
+            raise
+        except BaseException:  # noqa: BLE001
+            # The real task meets the same error, and reports it.
+            return None
+        finally:
+            self.point.note_code(run, time.monotonic() - began)
+        self.point.is_barred |= not self.lines.is_complete
+        data = completion if isinstance(completion, bytes) else completion.SerializeToString()
+        if self.point.is_barred or not self.can_travel(completion, len(data)):
+            return None
+        self.note_sent(completion, len(data))
+        request = pb.FinishStepRequest()
+        request.decisions, request.last_event_id = data + self.runs.version_fields, self.forecast.last_id
+        return request.SerializeToString()
+
+    def confirm(self, response: pb.FinishStepResponse) -> None:
+        entry = self.entry
+        self.forecast.confirm(entry.run, response)
+        entry.byte_count = response.history_size_bytes
+        entry.run.room.learn(entry.byte_count, is_exact=True)
+        self.point.note_hit()
+        self.lines.release(is_confirmed=True)
+        self.accept(response.activity_tasks[:], self.started_id)
+
+    def discard(self) -> None:
+        self.point.back_off()
+        self.runs.points.note_miss(self.run_id, self.started_id)
+        self.lines.release(is_confirmed=False)
+        self.end(keeps_run=False)
 
 
 class Finishes:

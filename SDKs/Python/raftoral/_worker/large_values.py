@@ -13,8 +13,7 @@ from .._client.client import Client
 from .._errors import UsageError, log
 from .._wire import schema as pb
 from .._wire.readers import offload_readable
-from .._wire.survey import survey
-from .._wire.transfers import Transferred
+from .._wire.transfers import Transferred, survey
 
 # A replay has all values of its history in memory. Their limit is this multiple of the history's, which an operator can raise.
 HISTORY_FACTOR = 32

@@ -18,9 +18,8 @@ from .._wire import values
 from .._wire.messages import duration
 from .._wire.names import WAKE_SIGNAL
 from .cache import Cache, Entry
-from .decisions import Completion, Decisions
+from .decisions import Completion, Decisions, RunWorker
 from .large_values import LargeValues
-from .owners import RunWorker
 from .points import Points
 from .stalls import Stalls
 from .workflow_task import WorkflowTask, query_result

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import shlex
 import uuid
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from datetime import timedelta
@@ -11,17 +12,17 @@ from .._client.client import Client
 from .._client.functions import AppFacts, Target
 from .._client.loops import are_threads_greenlets
 from .._client.schedules import Declarations
-from .._errors import UsageError, log
+from .._errors import CallError, UsageError, log
 from .._replay.definitions import ClassDefinition, Definition
 from .._replay.run import Run
 from .._replay.variables import snapshot
 from .._wire import schema as pb
+from .._wire.channel import PASSING_CODES
 from .._wire.formats import WORKER_KEY_SUFFIX
 from .._wire.messages import Duration, seconds
 from .._wire.settings import ConnectOptions
 from . import forks
 from .attempt import Middleware
-from .builds import warn_of_first_build
 from .cache import CACHED_RUN_COUNT
 from .finishes import Finishes
 from .mistakes import WatchedRun
@@ -36,6 +37,8 @@ TICK_SECONDS = 0.1
 LIMITS_SECONDS = 30
 # How long a start waits for its schedules: before it polls, so that a refused app usually takes no work, and then while it serves.
 _DECLARE_SECONDS_BEFORE, _DECLARE_SECONDS_AFTER = 0.5, 4.5
+# The wait before the next try. After each refusal it doubles, up to the maximum.
+RETRY_SECONDS_MIN, RETRY_SECONDS_MAX = 1, 30
 
 
 class ServeOptions(ConnectOptions, total=False):
@@ -77,6 +80,19 @@ def _check_gevent(app: _App) -> None:
             f"gevent has patched this process, so the steps of '{app.queue}' share the thread of the event loop. There, a blocking call "
             "lets steps lose their leases and run again, and Django refuses queries: serve in a process without gevent, and connect here"
         )
+
+
+async def warn_of_first_build(client: Client, queue: str, build: str) -> None:
+    request = pb.DescribeTaskQueueRequest(task_queue={"name": queue}, task_queue_type=pb.TASK_QUEUE_TYPE_WORKFLOW)
+    # The polls report what is wrong with the connection.
+    with contextlib.suppress(CallError):
+        routing = (await client.call(pb.DescribeTaskQueue, request)).versioning_info
+        if not (routing.current_deployment_version.build_id or routing.ramping_deployment_version.build_id):
+            words = shlex.join([queue, "--build", build, "--namespace", client.settings.namespace])
+            log.warning(
+                "the app '%s' has no current build, so this worker gets no new runs until: raftoral deployment set-current %s",
+                queue, words,
+            )  # fmt: skip
 
 
 class Worker:
@@ -210,3 +226,42 @@ class Worker:
         polls: list[Polls[Any]] = [*self.polls, *self.steps.polls.values()]
         while any(one.open_count for one in polls) or self.loop.time() < end and is_busy():
             await asyncio.sleep(0.01)
+
+
+@contextlib.asynccontextmanager
+async def serving(make_worker: Callable[[], Worker]) -> AsyncIterator[None]:
+    """Runs a worker during the block. With the option `lazy`, the block begins first."""
+    worker = make_worker()
+    async with contextlib.AsyncExitStack() as stack:
+        # An app without functions is refused at once.
+        if not worker.client.settings.is_lazy or not worker.app._has_code:
+            await stack.enter_async_context(worker.running())
+            yield
+            return
+        starter = worker.channel.spawn(_start(worker, make_worker, stack))
+        try:
+            yield
+        finally:
+            starter.cancel()
+            await asyncio.wait([starter])
+
+
+async def _start(first: Worker, make_worker: Callable[[], Worker], stack: contextlib.AsyncExitStack) -> None:
+    pause, patience, queue = RETRY_SECONDS_MIN, 0.0, first.app.queue
+    while True:
+        try:
+            await first.client.ready(patience)
+            # A worker adapts to the server when it is made, and cannot run twice.
+            await stack.enter_async_context(make_worker().running())
+            log.info("the app '%s' serves", queue)
+            return
+        except Exception as error:  # noqa: BLE001
+            if isinstance(error, CallError) and error.code in PASSING_CODES:
+                log.warning("the app '%s' will serve once the cluster responds: %s", queue, error)
+                pause = RETRY_SECONDS_MIN
+            else:
+                is_unexpected = not isinstance(error, CallError | UsageError)
+                log.error("the app '%s' cannot serve, and will retry: %s", queue, error, exc_info=is_unexpected)
+                pause = min(2 * pause, RETRY_SECONDS_MAX)
+        patience = RETRY_SECONDS_MAX
+        await asyncio.sleep(pause)

@@ -16,9 +16,8 @@ from .._wire.messages import field
 from .._wire.references import REFERENCE_ENCODING
 from .._wire.rules import Rules
 from .cache import Entry
-from .decisions import COMPLETION_SECONDS, Completion, Decisions, repeat_seconds
+from .decisions import COMPLETION_SECONDS, Completion, Decisions, TaskOwner, repeat_seconds
 from .map_results import lack_of_room
-from .owners import TaskOwner
 
 # A completion with eager attempts is repeated through an outage of this length.
 _REPEAT_SECONDS_MAX = 600

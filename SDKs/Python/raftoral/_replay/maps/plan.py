@@ -9,7 +9,7 @@ from typing import Any
 
 from ..._errors import Mismatch
 from ..._wire import values
-from ..._wire.flow_keys import key_attribute
+from ..._wire.attributes import key_attribute
 from ..._wire.messages import duration
 from ..._wire.rules import LENIENT
 from ..._wire.sets import canonical

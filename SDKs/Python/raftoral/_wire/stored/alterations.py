@@ -10,10 +10,10 @@ from typing import Any
 
 from ..values import from_json
 from .building import validated
+from .gaps import retired
 from .hints import hint_of
 from .labels import member_named
 from .records import MISSING, Record, record_of
-from .removals import retired
 from .shapes import ATOMS, MAPPINGS, PLAIN, SCALARS, SEQUENCES, DictKey, Problem, Shape, spread
 from .writer import Writer
 

@@ -9,8 +9,7 @@ from datetime import datetime, time
 from typing import Any
 
 from ..values import to_json
-from .building import validated
-from .fieldwise import leniently_validated
+from .building import leniently_validated, validated
 from .hints import Hint
 from .records import record_of
 from .shapes import Problem, has_zone_rules

@@ -11,12 +11,11 @@ import json
 from collections import Counter
 from typing import Any
 
-from .gaps import Found
+from .gaps import REMEDY, Found, dropped_in, retired
 from .hints import ANY
 from .labels import meanings
 from .reader import Reader
 from .records import MISSING
-from .removals import REMEDY, dropped_in, retired
 from .shapes import Problem
 from .writer import Writer
 

@@ -9,13 +9,12 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import Enum
 from typing import Any
 
-from .building import Entries, build, validated
-from .fieldwise import leniently_validated
+from .building import Entries, build, leniently_validated, validated
+from .gaps import REMEDY, retired
 from .hints import ANY, Hint, hint_of
 from .labels import labels_of, member_named
 from .normalizing import is_changed, with_zones
 from .records import CACHED_TYPE_COUNT_MAX, MISSING, lineage
-from .removals import REMEDY, retired
 from .shapes import BINARY, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, DictKey, OtherClass, Problem, Shape, is_plain, spread
 
 # The name of a stored class comes from outside.

@@ -12,7 +12,7 @@ from ._errors import CallError, Failed, IdInUse, RetryLater, RunFailed, StepFail
 from ._replay.context import Context
 from ._replay.objects.context import ObjectContext
 from ._wire.codec import Codec, Payload
-from ._worker.attempt import Attempt, attempt
+from ._worker.execution import Attempt, attempt
 
 __all__ = [
     "App", "Attempt", "BlockingClient", "BlockingHandle", "BlockingScheduleHandle", "BoundMethod", "CallError", "Chunk", "Codec",

@@ -15,20 +15,23 @@ import re
 import shutil
 import uuid
 from collections.abc import AsyncIterator, Callable, Mapping
+from pathlib import Path
 from typing import Any, Self, Unpack
 
 from ._app import App
 from ._client.blocking import BlockingClient
 from ._client.loops import LoopThread
 from ._errors import UsageError
-from ._testing.histories import replay
+from ._testing.histories import replay_file
 from ._testing.redirects import Redirect
 from ._testing.server import program
 from ._testing.strict import StrictClient
 from ._wire import schema as pb
 from ._wire.channel import Channel
+from ._wire.codec import Codec
 from ._wire.messages import Duration
 from ._wire.settings import Settings, check_names
+from ._wire.stores import Location
 from ._worker.worker import ServeOptions
 
 __all__ = ["BlockingEnvironment", "Environment", "replay", "serve", "serve_blocking"]
@@ -148,3 +151,11 @@ def serve_blocking(
     # Gevent can start the server only from its main thread.
     environment._start_loop = LoopThread
     return environment
+
+
+def replay(app: App, path: str | Path, *, codec: Codec | None = None, store: Location | None = None) -> int:
+    """Replays the app's runs from a `raftoral export` file against the current code, and returns their count.
+
+    It runs no step and needs no server. Raises the error of the first run that does not fit.
+    """
+    return replay_file(app, path, codec, store)

@@ -9,6 +9,7 @@ import uuid
 import pydantic
 import pytest
 import raftoral
+from raftoral._replay.variables import of_attempt
 from raftoral._wire.rules import FORMAT_2, LENIENT, STRICT
 
 from functions.memory_history import RUN_ID, Decider, History, decide, flags, payloads
@@ -55,7 +56,8 @@ def test_format_1_shares_no_variables_between_function_and_step():
     flags(history)[:] = [1]
     with served.run(Decider, app) as decider:
         assert history.decide(decider) is None and seen[-1] is None
-        assert decider.runs.cache.entries[RUN_ID].run.open["int#1"].context_over(served)[tenant] == "served"
+        step = decider.runs.cache.entries[RUN_ID].run.open["int#1"]
+        assert of_attempt(step.run.rules, served, step.variables)[tenant] == "served"
 
 
 class Answer(pydantic.BaseModel):

@@ -16,7 +16,7 @@ from .._replay.loop import current_task
 from .._replay.options import CallOptions, take_place
 from .._wire import values
 from .._wire.settings import check_names
-from .._worker.attempt import current
+from .._worker.execution import current
 from .bodies import AgentAttempt
 from .dependencies import Dependencies
 from .options import AgentOptions, ToolCall

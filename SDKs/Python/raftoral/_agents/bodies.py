@@ -5,7 +5,7 @@ import inspect
 from collections.abc import Callable
 from typing import Any
 
-from .._worker.attempt import Attempt, attempt
+from .._worker.execution import Attempt, attempt
 
 CUT_STREAM = "the model's stream has ended before its response was complete. If its server marks no end, pass stream=False"
 

@@ -20,7 +20,7 @@ from agents.usage import _response_usage_to_usage, deserialize_usage, serialize_
 from openai._models import construct_type
 from pydantic_core import from_json
 
-from .._worker.attempt import attempt
+from .._worker.execution import attempt
 from . import readings
 from .agent_run import KNOWN_TOOLS, AgentRun, ProviderIds, own_id
 from .bodies import CUT_STREAM, encodable

@@ -26,7 +26,7 @@ from pydantic_ai.usage import RunUsage
 
 from .._errors import Unstorable
 from .._replay.internals import running_loop
-from .._worker.attempt import attempt
+from .._worker.execution import attempt
 from . import readings
 from .agent_run import KNOWN_TOOLS, AgentRun, ProviderIds, own_id, parsed
 from .bodies import CUT_STREAM, as_async, encodable

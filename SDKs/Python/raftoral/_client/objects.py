@@ -123,6 +123,7 @@ class ObjectClass(ClassDefinition, Generic[S]):
         self.name, self._app, self._queue = name, app, remote_queue or app.queue
         self._state = StateType(name, state, remote_queue is not None)
         self._methods = {}
+        self._stand_in = Definition(app, name, lambda _, *arguments: None, self._queue, is_method=True)
 
     def __repr__(self) -> str:
         return f"<ObjectClass {self.name} of {self._queue!r}>"
@@ -151,7 +152,8 @@ class ObjectClass(ClassDefinition, Generic[S]):
     def remote_method(self, name: str, *, type: Any = Any) -> Method[..., Any]:
         """Declares a method whose code this process lacks. `type` is its result type."""
         check_text(name, "the name of a method", NAME_BYTE_COUNT_MAX)
-        definition = self._stand_in()
+        definition = self._stand_in._copy_as(Definition)
+        definition._is_remote = True
         definition.name = f"{self.name}.{name}"
         definition._remote_hint = type
         return Method(self.name, name, definition)
@@ -165,11 +167,6 @@ class ObjectClass(ClassDefinition, Generic[S]):
         async for page in self._pages(self._app._connected(), prefix):
             for key in page:
                 yield key
-
-    def _stand_in(self) -> Definition:
-        definition = Definition(self._app, self.name, lambda _, *arguments: None, self._queue, is_method=True)
-        definition._is_remote = True
-        return definition
 
     async def _read(self, client: Client, key: str) -> S:
         return cast(S, self._state.read(await self._fetch(client, key))[0])

@@ -78,10 +78,8 @@ async def _declare(client: Client, function: Target, when: str | timedelta) -> N
     )  # fmt: skip
     values.put(None, action.header.fields[REFERENCES_HEADER])
     schedule: dict[str, object] = {"spec": spec_of(when), "action": {"start_workflow": action}}
-    fields: dict[str, Any] = {"schedule_id": schedule_id, "identity": client.identity, "schedule": schedule}
     try:
-        await client.call(pb.CreateSchedule, pb.CreateScheduleRequest(request_id=str(uuid.uuid4()), **fields))
-        return None
+        return await _store(client, schedule_id, schedule, None)
     except CallError as error:
         if error.code == "PERMISSION_DENIED":
             return await _check_schedule(client, schedule_id, declared)
@@ -90,11 +88,8 @@ async def _declare(client: Client, function: Target, when: str | timedelta) -> N
     known = await _describe(client, schedule_id)
     if _is_declared(known.schedule, declared):
         return None
-    schedule.update(state=known.schedule.state, policies=known.schedule.policies)
-    # Without the token, the update could undo a pause that came after the read.
-    request = pb.UpdateScheduleRequest(request_id=str(uuid.uuid4()), conflict_token=known.conflict_token, **fields)
     try:
-        await client.call(pb.UpdateSchedule, request)
+        await _store(client, schedule_id, schedule, known)
     except CallError as error:
         if error.code != "FAILED_PRECONDITION":
             raise
@@ -179,7 +174,10 @@ async def set_schedule(client: Client, function: Target, id: str, when: str | ti
     with Write("the change of", id, REPEAT, "schedule"):
         for count in range(1, REPLACEMENT_COUNT_MAX + 1):
             try:
-                await _store(client, function, id, {"spec": spec_of(when), "action": {"start_workflow": action}})
+                known = None
+                with ignoring("NOT_FOUND"):
+                    known = await _describe_own(client, function, id)
+                await _store(client, id, {"spec": spec_of(when), "action": {"start_workflow": action}}, known)
                 break
             except CallError as error:
                 if count == REPLACEMENT_COUNT_MAX or error.code not in ("ALREADY_EXISTS", "NOT_FOUND", "FAILED_PRECONDITION"):
@@ -188,11 +186,8 @@ async def set_schedule(client: Client, function: Target, id: str, when: str | ti
     return ScheduleHandle(function, id, client)
 
 
-async def _store(client: Client, function: Target, id: str, schedule: dict[str, object]) -> None:
+async def _store(client: Client, id: str, schedule: dict[str, object], known: pb.DescribeScheduleResponse | None) -> None:
     fields: dict[str, Any] = {"schedule_id": id, "identity": client.identity, "request_id": str(uuid.uuid4())}
-    known = None
-    with ignoring("NOT_FOUND"):
-        known = await _describe_own(client, function, id)
     if known is None:
         await client.call(pb.CreateSchedule, pb.CreateScheduleRequest(schedule=schedule, **fields))
     else:

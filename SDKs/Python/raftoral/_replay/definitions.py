@@ -64,8 +64,10 @@ class Definition:
 
     def _hint_for(self, rules: Rules) -> Any:
         """The type of its result. It is read late, because it may name a class that follows the function."""
+        if self._is_remote:
+            return self._remote_hint
         if rules not in self._hints:
-            self._hints[rules] = self._remote_hint if self._is_remote else rules.result_hint(self._body)
+            self._hints[rules] = rules.result_hint(self._body)
         return self._hints[rules]
 
     def _key_of(self, args: Sequence[object], kwargs: dict[str, Any]) -> str | None:
@@ -97,10 +99,8 @@ class ClassDefinition:
     name: str
     _state: StateType
     _methods: dict[str, Definition]
-
-    def _stand_in(self) -> Definition:
-        """A method without code."""
-        raise NotImplementedError
+    # A method without code.
+    _stand_in: Definition
 
     async def _fetch(self, client: Any, key: str) -> pb.Payload:
         """The stored state, or that of a new key."""
@@ -130,5 +130,5 @@ class Host(Protocol):
     # Hears the run, the id and the arguments of each step and child, also in a replay.
     observer: Callable[[Any, str, object], None] | None
 
-    def function(self, name: str) -> Definition | ClassDefinition: ...
+    def function(self, name: str, /) -> Definition | ClassDefinition: ...
     def check_payload(self, message: pb.Payloads, what: str, /) -> None: ...

@@ -184,7 +184,10 @@ class Run(RunState):
     def settle(self) -> None:
         self.was_woken_from_outside = False
         if holder := self.holder:
-            holder.resume(self)
+            # A change from outside would be stored only while the run stays cached. The task's retry replays the run without it.
+            if self.has_foreign_change():
+                self.refuse(f"a step or a query has changed {holder.type.what}, which is discarded: return the value, and store it in the method")
+            holder.set_seal(is_open=True)
         begin, finalize = sys.get_asyncgen_hooks()
         if self.rules.closes_generators:
             sys.set_asyncgen_hooks(self.generators.begin, self.generators.finalize)
@@ -199,7 +202,7 @@ class Run(RunState):
         if not self.is_evicted and (complaint := self.unawaited.find_dropped(self.is_failing)):
             self.stall(complaint)
         if holder:
-            holder.suspend(self)
+            holder.set_seal(is_open=self.is_evicted or self.is_over())
 
     def has_foreign_change(self) -> bool:
         return self.holder is not None and not self.is_evicted and self.holder.is_seal_broken()

@@ -100,9 +100,6 @@ class RunState(RunLoop):
         """Where the code is, in terms that an edit elsewhere does not change."""
         return f"{self.woken_by}/{self.last_action}"
 
-    def is_over(self) -> bool:
-        return self.main.done()
-
     def has_foreign_change(self) -> bool:
         """Whether something else than its code has changed the state of its object."""
         return False

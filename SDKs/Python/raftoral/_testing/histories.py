@@ -12,7 +12,6 @@ from google.protobuf import json_format
 from .._app import App
 from .._errors import UsageError
 from .._replay import internals
-from .._replay.definitions import ClassDefinition, Definition
 from .._replay.events import mismatch
 from .._replay.history import OWN_ENDS, feed
 from .._replay.objects.holder import grant_in
@@ -31,11 +30,8 @@ class _Host:
     observer: Callable[[Run, str, object], None] | None = None
 
     def __init__(self, app: App) -> None:
-        self.app = app
+        self.app, self.function = app, app._function
         self.variables = contextvars.copy_context()
-
-    def function(self, name: str) -> Definition | ClassDefinition:
-        return self.app._function(name)
 
     def check_payload(self, message: pb.Payloads, what: str) -> None:
         """The limits of the namespace are not known."""
@@ -68,11 +64,7 @@ def _check(host: _Host, history: pb.History, codec: Codec | None, store: Locatio
         run.evict()
 
 
-def replay(app: App, path: str | Path, *, codec: Codec | None = None, store: Location | None = None) -> int:
-    """Replays the app's runs from a `raftoral export` file against the current code, and returns their count.
-
-    It runs no step and needs no server. Raises the error of the first run that does not fit.
-    """
+def replay_file(app: App, path: str | Path, codec: Codec | None, store: Location | None) -> int:
     internals.check()
     count = 0
     # The caller may be a task, within which no run can execute.

@@ -14,7 +14,7 @@ from .._wire import values
 from .._wire.messages import Duration, duration
 from .._wire.pool import Method, Request, Response
 from .._wire.settings import Settings
-from .._worker.attempt import Attempt
+from .._worker.execution import Attempt
 from .._worker.worker import ServeOptions, Worker
 
 _SKIP = copy.copy(pb.Sleep)

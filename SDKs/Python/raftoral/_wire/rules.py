@@ -69,9 +69,10 @@ def admits(source: Any, value: object, what: str) -> bool:
 
 def _known(hint_of_parameter: Callable[[Any], Any], parameter: int | str) -> Any:
     """Only the worker must be able to evaluate the hints."""
-    with contextlib.suppress(UsageError):
+    try:
         return hint_of_parameter(parameter)
-    return UNKNOWN
+    except UsageError:
+        return UNKNOWN
 
 
 class Rules(Format):

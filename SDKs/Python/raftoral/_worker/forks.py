@@ -9,7 +9,7 @@ import signal
 import threading
 from typing import Any
 
-from .attempt import current
+from .execution import current
 
 _DEFAULTS: dict[int, Any] = {signal.SIGTERM: signal.SIG_DFL, signal.SIGINT: signal.default_int_handler}
 _forking = threading.local()

@@ -10,8 +10,7 @@ from .._client.client import Client
 from .._replay.operations import Step
 from .._wire import schema as pb
 from . import databases
-from .attempt import Middleware
-from .execution import Execution
+from .execution import Execution, Middleware
 from .keeper import Keeper
 from .lease import Lease
 from .phases import Phase

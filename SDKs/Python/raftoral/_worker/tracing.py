@@ -8,7 +8,7 @@ from opentelemetry.context import Context
 
 from .._wire import values
 from .._wire.codec import TRACE_HEADER
-from .attempt import Attempt
+from .execution import Attempt
 
 
 async def trace_attempt(attempt: Attempt, call_next: Callable[[], Awaitable[Any]]) -> Any:

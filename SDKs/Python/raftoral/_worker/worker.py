@@ -22,8 +22,8 @@ from .._wire.formats import WORKER_KEY_SUFFIX
 from .._wire.messages import Duration, seconds
 from .._wire.settings import ConnectOptions
 from . import forks
-from .attempt import Middleware
 from .cache import CACHED_RUN_COUNT
+from .execution import Middleware
 from .finishes import Finishes
 from .mistakes import WatchedRun
 from .phases import ABORT_SECONDS
@@ -112,7 +112,7 @@ class Worker:
             raise ValueError(f"the option `queues` is a string: pass a list of names, such as [{given!r}]")  # noqa: TRY004
         if (slots := options.get("slots", 1)) < 1:
             raise ValueError(f"the option `slots` is {slots}, and must be at least 1")
-        self.app_name = app.queue
+        self.app_name, self.function = app.queue, app._function
         self.queues = _queues(app, options)
         self.sticky_queue: dict[str, Any] = {
             "name": f"{client.identity}-{instance}",
@@ -137,9 +137,6 @@ class Worker:
         self.steps = Steps(self, self.runs.find_step, self.finishes.deliver, *sizes, options.get("middleware", ()))
         queues = [{"name": app.queue}, *([self.sticky_queue] if self.runs.cache.count_max else [])] if app.queue in self.queues else []
         self.polls = [Polls(self, pb.PollWorkflowTaskQueue, queue, self.runs.take, self.poll) for queue in queues]
-
-    def function(self, name: str) -> Definition | ClassDefinition:
-        return self.app._function(name)
 
     def takes_start(self, function: Target) -> bool:
         """For one of the app's own functions. With builds, only the server knows which one is current."""

@@ -7,13 +7,15 @@ import copy
 import uuid
 from typing import Any, ParamSpec
 
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
 from django.db import transaction
 
 from .._app import App, Function
 from .._client.blocking import BlockingClient
 from .._client.starts import pack_input, start
 from .._wire.settings import ConnectOptions
-from ._settings import options_for
+from .._worker.worker import ServeOptions
 
 __all__ = ["client", "start_on_commit"]
 P = ParamSpec("P")
@@ -22,10 +24,18 @@ _TIMEOUT_SECONDS = 10
 _clients: dict[App, BlockingClient] = {}
 
 
+def _options_for(kind: type) -> dict[str, Any]:
+    """The setting `RAFTORAL` has the address, and the options of `App.serve`."""
+    given, known = {"lazy": True, **getattr(settings, "RAFTORAL", {})}, ["address", *ServeOptions.__annotations__]
+    if unknown := given.keys() - known:
+        raise ImproperlyConfigured(f"the setting RAFTORAL has no option '{min(unknown)}': use one of {', '.join(known)}")
+    return {name: value for name, value in given.items() if name == "address" or name in kind.__annotations__}
+
+
 def client(app: App) -> BlockingClient:
     """The app's shared client, with the options of the setting `RAFTORAL`: `client(app).handle(buy, "order-7").status()`."""
     if app not in _clients:
-        options: dict[str, Any] = {"timeout": _TIMEOUT_SECONDS} | options_for(ConnectOptions)
+        options: dict[str, Any] = {"timeout": _TIMEOUT_SECONDS} | _options_for(ConnectOptions)
         made = app.connect_blocking(**options)
         # Django's tests replace the database of the settings, and so the cluster, too.
         made._find_test = lambda: next(reversed(app._tests), None)

@@ -77,7 +77,7 @@ class Holder:
         self.stored = pb.Payload.FromString(given[0].SerializeToString()) if given else None
         self.has_begun = task_count > 0
         name = _method_name(events[0].workflow_execution_started_event_attributes.input)
-        self.method: Definition = objects._methods.get(name) or objects._stand_in()
+        self.method: Definition = objects._methods.get(name) or objects._stand_in
         if task_count == 1 and (end := events[-1].workflow_execution_failed_event_attributes.failure).application_failure_info.type in _REFUSALS:
             self.refusal = Failed(end.message, type=end.application_failure_info.type)
         elif name not in objects._methods:
@@ -125,17 +125,11 @@ class Holder:
         self.cleared += ((self.state, _fingerprint(self.state)),)
         self.renew(run)
 
+    def set_seal(self, is_open: bool) -> None:
+        self.seal = None if is_open else _fingerprint(self.state)
+
     def is_seal_broken(self) -> bool:
         return self.seal is not None and self.seal != _fingerprint(self.state)
-
-    def suspend(self, run: RunState) -> None:
-        self.seal = None if run.is_evicted or run.is_over() else _fingerprint(self.state)
-
-    def resume(self, run: RunState) -> None:
-        """A change from outside would be stored only while the run stays cached. The task's retry replays the run without it."""
-        if run.has_foreign_change():
-            run.refuse(f"a step or a query has changed {self.type.what}, which is discarded: return the value, and store it in the method")
-        self.seal = None
 
     def change(self) -> pb.Payloads | None:
         """What the call stores. None leaves the state as it is, and no payload clears it."""

@@ -11,7 +11,7 @@ from ...._app import App
 from ...._errors import CallError, UsageError
 from ...._worker import databases
 from ...._worker.worker import ServeOptions
-from ..._settings import options_for
+from ... import _options_for
 
 
 class Command(BaseCommand):
@@ -30,7 +30,7 @@ class Command(BaseCommand):
             raise CommandError(f"cannot import {given['app']} ({error}): {remedy}") from error
         if not isinstance(app, App):
             raise CommandError(f"{given['app']} is a {type(app).__name__}: {remedy}")
-        options = options_for(ServeOptions) | {name: given[name] for name in ("threads", "only") if given[name] is not None}
+        options = _options_for(ServeOptions) | {name: given[name] for name in ("threads", "only") if given[name] is not None}
         options.setdefault("threads", databases.thread_count() or databases.THREAD_COUNT)
         # Imports and system checks may have opened connections, which this thread never uses again.
         connections.close_all()

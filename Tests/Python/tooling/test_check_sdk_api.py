@@ -13,7 +13,7 @@ PYTHON, TYPESCRIPT = "SDKs/Python/raftoral", "SDKs/TypeScript/dist"
 CHANGES = [
     (f"{PYTHON}/__init__.py", '"Chunk", ', "", "'raftoral: Chunk' is gone"),
     (f"{PYTHON}/_client/handle.py", "async def cancel(", "def cancel(", "'Handle: async def cancel(self) -> None' is gone"),
-    (f"{PYTHON}/_app.py", "lease: Duration | None = None", "lease: Duration = 20", "lease: Duration=20, on_max_attempts: Literal['pause', 'fail'] | None=None, strict: bool=False) -> None' is new"),
+    (f"{PYTHON}/_app.py", "lease: Duration | None = None", "lease: Duration = 20", "lease: Duration=20, on_max_attempts: Literal['pause', 'fail'] | None=None, strict: bool=True) -> None' is new"),
     (f"{PYTHON}/_wire/settings.py", "    tls_ca: str", "    ca: str", "'ConnectOptions: tls_ca: str | Path' is gone"),
     (f"{PYTHON}/_errors.py", "self.code = code", "self.status = code", "'CallError: code' is gone"),
     (f"{PYTHON}/testing.py", "def replay(app: App, path", "def replay(app: App, file", "'replay: def replay(app: App, path"),

@@ -159,3 +159,25 @@ test("only the first run of a chain, without a parent, derives its keys from the
   equal(await keyOf({ parentWorkflowExecution: { workflowId: "parent" } }), FIRST_KEY);
   equal(await keys(OneRun.stored([2], "run", start), charge), [FIRST_KEY]);
 });
+
+test("the keys of a seed do not depend on how a client has written its JSON", async () => {
+  const keyOf = async (text) => {
+    const input = { payloads: [{ ...put(0), data: Buffer.from(text) }] };
+    return (await keys(new OneRun([], "run", { input, header: { fields: { "raftoral-seed": put(SEED) } } }), charge))[0];
+  };
+  const key = await keyOf('{"a":[{"10":1,"9":2,"x":"é"}],"b":100}');
+  equal(await keyOf(' { "b": 1.0e2, "a": [ {"x": "\\u00e9", "9": 2, "10": 1} ] }'), key);
+  differs(await keyOf('{"a":[{"10":2,"9":1,"x":"é"}],"b":100}'), key);
+});
+
+test("a run that a reset has marked keeps the keys of format 2, with and without ids", async () => {
+  const stored = await keys(OneRun.stored([2], "run"), charges([1, 2]));
+  for (const ids of [
+    [1, 2],
+    [undefined, undefined],
+  ]) {
+    const run = new OneRun([], "run", { header: { fields: { "raftoral-seed": put("positional") } } });
+    equal(await keys(run, charges(ids)), stored);
+  }
+  equal(new Set(stored).size, 2);
+});

@@ -204,6 +204,30 @@ def test_only_the_first_run_of_a_plain_start_derives_its_keys_from_the_seed(kind
     assert run.keys(gathering([None])) == {"charge#1": by_place("charge#1", base)}
 
 
+def seeded(seed, *texts):
+    run = Run()
+    started = run.events[0].workflow_execution_started_event_attributes
+    values.put(seed, started.header.fields["raftoral-seed"])
+    for text in texts:
+        values.put_json(text.encode(), started.input.payloads.add())
+    return run
+
+
+def test_the_keys_of_a_seed_do_not_depend_on_how_a_client_has_written_its_json():
+    async def work(ctx, _):
+        found.append(ctx.uuid())
+
+    found = []
+    for text in '{"a":[{"x":"é","y":1}],"b":100}', ' { "b": 1.0e2, "a": [ {"y": 1, "x": "\\u00e9"} ] }', '{"a":[{"x":"é","y":2}],"b":100}':
+        assert decide(seeded(str(uuid.UUID(int=7)), text), work) is None
+    assert found[0] == found[1] != found[2]
+
+
+@pytest.mark.parametrize("has_ids", [True, False])
+def test_a_run_that_a_reset_has_marked_keeps_the_keys_of_format_2(has_ids):
+    assert seeded("positional").keys(gathering("ab", has_ids)) == {place: by_place(place) for place in ("charge#1", "charge#2")}
+
+
 LINES = [dataclasses.make_dataclass("Line", [("item", str), *more]) for more in ([], [("note", str, ""), ("tags", list, dataclasses.field(default_factory=list))])]
 ORDERS = [pydantic.create_model("Order", item=str, **more) for more in ({}, {"note": (str, "new"), "token": (uuid.UUID, pydantic.Field(default_factory=uuid.uuid4))})]
 WIDE = {f"key {number}": number for number in range(KEY_COUNT_MAX)}

@@ -6,6 +6,7 @@ id gets its key from that, and in a strict run only the first step of a name get
 
 import dataclasses
 import hashlib
+import json
 import uuid
 
 from .._errors import Mismatch
@@ -13,6 +14,19 @@ from .state import RunState
 
 # Servers refuse longer ids and names.
 ID_BYTE_COUNT_MAX = 1_000
+# In the place of the seed: a reset has dropped the record of a format whose keys go by position.
+POSITIONAL_MARK = "positional"
+
+
+def seeded_base(seed: str, subject: str, payloads: list[tuple[bytes | None, bytes]]) -> str:
+    """A start that a restore has lost gets the same keys when a client repeats it, however that client writes its JSON."""
+    digest = hashlib.sha256()
+    for encoding, data in payloads:
+        if encoding == b"json/plain":
+            value = json.loads(data, parse_float=lambda text: int(number) if (number := float(text)).is_integer() else number)
+            data = json.dumps(value, sort_keys=True, separators=(",", ":"), ensure_ascii=False).encode(errors="backslashreplace")
+        digest.update(len(data).to_bytes(8) + data)
+    return str(uuid.uuid5(uuid.UUID(seed), f"{subject}\n{digest.hexdigest()}"))
 
 
 def well_formed(text: str) -> str:
@@ -68,8 +82,8 @@ class Places:
     def take(self, run: RunState, name: str, step_id: str | None, is_always_keyed: bool) -> Place:
         name = well_formed(name)
         number = self.counts[name] = self.counts.get(name, 0) + 1
-        if not run.rules.has_step_ids:
-            step_id = None
+        if run.has_positional_keys or not run.rules.has_step_ids:
+            step_id, is_always_keyed = None, True
         elif step_id is not None:
             if (name, step_id) in self.used:
                 run.refuse(

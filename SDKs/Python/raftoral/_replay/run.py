@@ -3,10 +3,8 @@
 import asyncio
 import contextvars
 import functools
-import hashlib
 import json
 import sys
-import uuid
 from collections.abc import Callable
 from typing import Any
 
@@ -24,7 +22,7 @@ from .branches import cancel_leftovers, has_wanted_work
 from .definitions import Host
 from .draws import Draws
 from .generators import Generators
-from .ids import Places
+from .ids import POSITIONAL_MARK, Places, seeded_base
 from .loop import IO_REMEDY, Task
 from .maps.messages import MapState
 from .objects.holder import Holder
@@ -44,14 +42,6 @@ _NEW_KEYS_HEADER = "raftoral-new-keys"
 _CLEANUP_ROUND_COUNT = 1_000
 # Test servers give each run this timeout of 10 years.
 _ENDLESS_SECONDS = 315_360_000
-
-
-def _seeded_id(seed: str, workflow_id: str, started: pb.WorkflowExecutionStartedEventAttributes) -> str:
-    """A start that a restore has lost, and that its client repeats, gets the same keys."""
-    digest = hashlib.sha256()
-    for payload in started.input.payloads:
-        digest.update(len(data := payload.data).to_bytes(8) + data)
-    return str(uuid.uuid5(uuid.UUID(seed), f"{started.workflow_type.name}\n{workflow_id}\n{digest.hexdigest()}"))
 
 
 class ContinueAsNew(BaseException):
@@ -155,8 +145,11 @@ class Run(RunState):
             is_own = is_fresh and (started.continued_execution_run_id or started.parent_initiated_event_id)
             self.may_have_old_keys = _NEW_KEYS_HEADER not in fields if is_own else not has_format_header(fields)
             is_first = not (started.continued_execution_run_id or self.parent)
-            if is_first and self.rules.has_seeds and SEED_HEADER in fields and fields[SEED_HEADER].data and (seed := values.take(fields[SEED_HEADER])):
-                self.original_id = _seeded_id(seed, self.workflow_id, started)
+            seed = self.rules.has_seeds and SEED_HEADER in fields and fields[SEED_HEADER].data and values.take(fields[SEED_HEADER])
+            self.has_positional_keys = seed == POSITIONAL_MARK
+            if seed and is_first and not self.has_positional_keys:
+                parts = [(one.metadata.get("encoding"), one.data) for one in started.input.payloads]
+                self.derive_base = functools.partial(seeded_base, seed, f"{started.workflow_type.name}\n{self.workflow_id}", parts)
             if is_own and KEYS_HEADER in fields:
                 self.original_id = values.take(fields[KEYS_HEADER])
             if is_own and HELD_HEADER in fields:

@@ -1,6 +1,7 @@
 """What all parts of a run share: its identity, its rules, its open operations, and the commands that its history lacks."""
 
 import asyncio
+import functools
 import itertools
 import uuid
 from collections.abc import Callable
@@ -55,8 +56,10 @@ class RunState(RunLoop):
     )  # fmt: skip
     function: Definition
     main: Task
-    # Its keys derive from this: its seed, the run that resets have started from, or what its parent or predecessor has chosen.
+    # Without a seed, its keys derive from this: the run that resets have started from, or what its parent or predecessor has chosen.
     original_id: str
+    derive_base: Callable[[], str] | None = None
+    has_positional_keys = False
     queue: str
     # The progress, which the next run inherits.
     memo: pb.Memo | None = None
@@ -119,8 +122,12 @@ class RunState(RunLoop):
         count = self.counts[name] = self.counts.get(name, 0) + 1
         return f"{name}-{count}"
 
+    @functools.cached_property
+    def key_base(self) -> str:
+        return self.derive_base() if self.derive_base else self.original_id
+
     def key(self, name: str) -> str:
-        return str(uuid.uuid5(uuid.UUID(self.original_id), name))
+        return str(uuid.uuid5(uuid.UUID(self.key_base), name))
 
     def drop(self, operation: "Operation") -> None:
         self.open.pop(operation.id, None)

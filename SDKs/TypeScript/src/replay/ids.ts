@@ -15,6 +15,8 @@ const ID_BYTE_COUNT_MAX = 1_000;
 // What a longer one keeps of its beginning.
 const KEPT_BYTE_COUNT = 200;
 const LONE_SURROGATE = /\p{Surrogate}/u;
+/** In the place of the seed: a reset has dropped the record of a format whose keys go by position. */
+export const POSITIONAL_MARK = "positional";
 
 /** The beginning of a text, without half a character. */
 export function cut(text: string, byteCountMax: number): string {
@@ -111,10 +113,18 @@ export function digest(input: Payloads): string {
     .digest("hex");
 }
 
-/** The base of a seeded run's keys. It is the same if a restore has lost the start, and a client repeats that. */
-export function seededBase(seed: string, type: string, workflowId: string, input: Payloads): string {
+function sortMembers(_: string, value: unknown): unknown {
+  if (!value || typeof value !== "object" || Array.isArray(value)) return value;
+  return Object.fromEntries(Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1)));
+}
+
+/** A start that a restore has lost gets the same keys when a client repeats it, however that client writes its JSON. */
+export function seededBase(seed: string, type: string, workflowId: string, parts: (string | Buffer)[]): string {
   const hash = createHash("sha256");
-  for (const { data } of input.payloads) hash.update(data.length.toString(16).padStart(16, "0"), "hex").update(data);
+  for (const part of parts) {
+    const data = typeof part === "string" ? JSON.stringify(JSON.parse(part), sortMembers) : part;
+    hash.update(Buffer.byteLength(data).toString(16).padStart(16, "0"), "hex").update(data);
+  }
   return uuid5(seed, `${type}\n${workflowId}\n${hash.digest("hex")}`);
 }
 

@@ -11,10 +11,10 @@ import { HELD_HEADER, KEYS_HEADER, SEED_HEADER, SEEN_MARKER, SIGNALS_HEADER, WAI
 import { objectIdOf } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
-import { bytesOf, JSON_PLAIN, pack, put, take } from "../wire/values";
+import { bytesOf, encodingOf, JSON_PLAIN, pack, put, take } from "../wire/values";
 import { brief, command, marker, summarized } from "./commands";
 import type { Startable } from "./host";
-import { digest, seededBase, uuid5 } from "./ids";
+import { digest, POSITIONAL_MARK, seededBase, uuid5 } from "./ids";
 import { MapState } from "./maps/messages";
 import type { Holder } from "./objects/holder";
 import type { Branch } from "./operation";
@@ -78,7 +78,10 @@ export class Run extends RunState {
     // A retry, a cron schedule and a copied start repeat the headers of another run.
     const isFresh = started.initiator <= api.ContinueAsNewInitiator.WORKFLOW;
     const isOwn = isFresh && (started.continuedExecutionRunId || started.parentInitiatedEventId);
-    this.originalId = isOwn && keys ? String(take(keys)) : this.baseOf(started);
+    const seeded = started.header.fields[SEED_HEADER];
+    const seed = this.rules.hasSeeds && seeded?.data.length ? String(take(seeded)) : "";
+    this.hasPositionalKeys = seed === POSITIONAL_MARK;
+    this.base = isOwn && keys ? String(take(keys)) : this.baseOf(started, seed);
     this.hasTimeout = isTimeout(started.workflowExecutionTimeout) || isTimeout(started.workflowRunTimeout);
     this.firstRunId = started.originalExecutionRunId;
     if (started.parentWorkflowExecution.workflowId) this.parent = started.parentWorkflowExecution;
@@ -107,12 +110,14 @@ export class Run extends RunState {
     main();
   }
 
-  private baseOf(started: api.WorkflowExecutionStartedEventAttributes): string {
-    const header = started.header.fields[SEED_HEADER];
+  private baseOf(started: api.WorkflowExecutionStartedEventAttributes, seed: string): Run["base"] {
     const isFirst = !started.continuedExecutionRunId && !started.parentWorkflowExecution.workflowId;
-    const seed = this.rules.hasSeeds && isFirst && header?.data.length && take(header);
-    if (!seed) return started.originalExecutionRunId;
-    return seededBase(String(seed), started.workflowType.name, this.workflowId, started.input);
+    if (!seed || !isFirst || this.hasPositionalKeys) return started.originalExecutionRunId;
+    // The payloads would keep the whole history in memory.
+    const parts = started.input.payloads.map((one) =>
+      encodingOf(one) === "json/plain" ? one.data.toString() : Buffer.from(one.data),
+    );
+    return () => seededBase(seed, this.name, this.workflowId, parts);
   }
 
   private finish(outcome: NonNullable<Run["outcome"]>): void {

@@ -30,7 +30,8 @@ export const scopes = new AsyncLocalStorage<Branch | undefined>();
 
 export abstract class RunState extends Scheduler implements Owner, Pins {
   /** Its keys derive from this: its seed, the choice of its parent or predecessor, or the run that resets have started from. */
-  originalId = "";
+  protected base: string | (() => string) = "";
+  protected hasPositionalKeys = false;
   /** Of its function. */
   name = "";
   queue = "";
@@ -168,6 +169,11 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
     for (const one of this.owed ?? []) if (one.covers(scope)) one.tell(scope);
   }
 
+  get originalId(): string {
+    if (typeof this.base !== "string") this.base = this.base();
+    return this.base;
+  }
+
   /** For operations other than steps. Their ids do not end like `#1`, so they clash with none. */
   nextId(name: string): string {
     this.counts ??= new Map();
@@ -179,9 +185,13 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   /** The steps of an update are counted apart, because updates overlap. Compensations and the SDK's own steps need no id for a key. */
   identify(name: string, given?: StepOptions["id"], alwaysHasKey = false): StepIdentity {
     const updateId = this.scope()?.updateId;
-    const id = given !== undefined && this.rules.hasStepIds ? storable(String(given)) : undefined;
+    const id = given !== undefined && this.rules.hasStepIds && !this.hasPositionalKeys ? storable(String(given)) : undefined;
     return (
-      this.places.next(updateId ? `${updateId}/${name}` : name, id, alwaysHasKey || !this.rules.needsStepIds) ??
+      this.places.next(
+        updateId ? `${updateId}/${name}` : name,
+        id,
+        alwaysHasKey || this.hasPositionalKeys || !this.rules.needsStepIds,
+      ) ??
       this.refuse(
         `two steps '${name}' have the id ${JSON.stringify(id)}, and would share a key: remove the duplicates from the items. ` +
           "If the step has to act again, add the position or the round to its id",

@@ -91,7 +91,7 @@ class Batches(Window):
             heapq.heappush(self.waiting, (first + count, end))
         batch = self.batches[first] = _Batch(first, count, min(free_count, count), f"map-{run.key(self.id)}-from-{first}")
         head = {
-            "format": MAP_FORMAT, "parent": run.workflow_id, "keys": run.original_id, "first": first, "slots": batch.slot_count,
+            "format": MAP_FORMAT, "parent": run.workflow_id, "keys": run.key_base, "first": first, "slots": batch.slot_count,
             "isOnly": count == len(plan.entries), "bundleBytes": plan.record["bundleBytes"], "resultBytes": plan.record["resultBytes"],
         }  # fmt: skip
         packed = values.pack(bundle(head, (pb.Payload(data=one) for one in (plan.template, *plan.entries[first : first + count]))))

@@ -9,6 +9,7 @@ from .._errors import CallError, RunFailed, UsageError, ignoring
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.failures import ending, error_of
+from .._wire.messages import random_uuid
 from .._wire.names import CHOSEN_ID_HEADER
 from .._wire.object_ids import ID_BYTE_COUNT_MAX, check_text
 from .._wire.rules import UNKNOWN
@@ -137,7 +138,7 @@ class Handle(Generic[R_co]):
         It acts once for each `id`. Raises `IdInUse` if the id stands for another name or value.
         """
         client, request = self._client, pb.SignalWorkflowExecutionRequest(signal_name=name)
-        request.request_id = str(uuid.uuid4()) if id is None else chosen_id(id, request.header, f"the signal {name}")
+        request.request_id = random_uuid() if id is None else chosen_id(id, request.header, f"the signal {name}")
         self._rules.put(value, request.input.payloads.add(), UNKNOWN, f"the signal {name}")
         request.workflow_execution.workflow_id = self.id
         request.namespace, request.identity = client.settings.namespace, client.identity
@@ -192,7 +193,7 @@ class Handle(Generic[R_co]):
         client, execution, what = self._client, pb.WorkflowExecution(workflow_id=self.id), f"the update {name}"
         policy = pb.WaitPolicy(lifecycle_stage=pb.UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_COMPLETED)
         update = pb.Request(meta={"identity": client.identity}, input={"name": name, "args": self._rules.pack_all(args, what)})
-        id = update.meta.update_id = str(uuid.uuid4()) if id is None else chosen_id(id, update.input.header, what)
+        id = update.meta.update_id = random_uuid() if id is None else chosen_id(id, update.input.header, what)
         request = await client.encoded(pb.UpdateWorkflowExecutionRequest(workflow_execution=execution, request=update, wait_policy=policy))
         accepted = pb.UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_ACCEPTED
         answer: pb.UpdateWorkflowExecutionResponse | pb.PollWorkflowExecutionUpdateResponse = pb.UpdateWorkflowExecutionResponse()

@@ -2,7 +2,6 @@
 
 import functools
 import os
-import uuid
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
@@ -11,7 +10,7 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import TRACE_HEADER
 from .._wire.formats import FORMAT_HEADERS
-from .._wire.messages import duration
+from .._wire.messages import duration, random_uuid
 from .._wire.names import ID_IN_USE_REASON, METHOD_HEADER, SEED_HEADER
 from .._wire.object_ids import ID_BYTE_COUNT_MAX, check_text
 from .client import Client
@@ -41,8 +40,6 @@ def pack_input(function: Target, args: Sequence[object], kwargs: dict[str, Any])
 
 def _write_header(client: Client, function: Target, request: _Request) -> None:
     options = function._options
-    for name in FORMAT_HEADERS if is_own(function) else ():
-        values.put(None, request.header.fields[name])
     if function._callee:
         values.put(function._callee.method, request.header.fields[METHOD_HEADER])
     elif "id" in options and not options.get("reuse") and "signal" not in options:
@@ -57,12 +54,15 @@ def _write_header(client: Client, function: Target, request: _Request) -> None:
 
 
 @functools.lru_cache(maxsize=1_000)
-def _constant_fields(kind: Callable[..., _Request], namespace: str, identity: str, name: str, queue: str, lease: float, reuses: bool) -> bytes:
+def _constant_fields(
+    kind: Callable[..., _Request], namespace: str, identity: str, name: str, queue: str, lease: float, reuses: bool, has_format: bool
+) -> bytes:
     policy = pb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE if reuses else pb.WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE
     return kind(
         namespace=namespace, identity=identity, workflow_type={"name": name}, task_queue={"name": queue},
         workflow_task_timeout=duration(lease), workflow_id_reuse_policy=policy,
         workflow_id_conflict_policy=pb.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING,
+        header={"fields": dict.fromkeys(FORMAT_HEADERS, values.pack(None).payloads[0])} if has_format else None,
     ).SerializeToString()  # fmt: skip
 
 
@@ -75,10 +75,10 @@ def _request(client: Client, function: Target, packed: Input) -> _Request:
     if "id" in options:
         workflow_id = options["id"]
     else:
-        workflow_id = f"{function._callee.object_id}/{uuid.uuid4()}" if function._callee else f"{function.name}-{uuid.uuid4()}"
+        workflow_id = f"{function._callee.object_id}/{random_uuid()}" if function._callee else f"{function.name}-{random_uuid()}"
     request = kind(workflow_id=workflow_id, request_id=os.urandom(16).hex(), input=packed.arguments, **fields)
     names = client.settings.namespace, client.identity, function.name, function._queue
-    request.MergeFromString(_constant_fields(kind, *names, function._app._lease, bool(options.get("reuse"))))
+    request.MergeFromString(_constant_fields(kind, *names, function._app._lease, bool(options.get("reuse")), is_own(function)))
     return request
 
 

@@ -133,8 +133,8 @@ class Run(RunState):
         if started.HasField("parent_workflow_execution"):
             # A part of a message would keep the whole history in memory.
             self.parent = pb.WorkflowExecution.FromString(started.parent_workflow_execution.SerializeToString())
-        for timeout in started.workflow_execution_timeout, started.workflow_run_timeout:
-            self.has_timeout |= bool(timeout.seconds or timeout.nanos) and timeout.seconds < _ENDLESS_SECONDS
+        for name in filter(started.HasField, ("workflow_execution_timeout", "workflow_run_timeout")):
+            self.has_timeout |= 0 < (timeout := getattr(started, name)).seconds + timeout.nanos / 1e9 < _ENDLESS_SECONDS
         if started.HasField("search_attributes"):
             self.flow_key = stored_key(started.search_attributes)
         if started.HasField("header") and (fields := started.header.fields):

@@ -1,5 +1,6 @@
 """Builds durations, commands and encoded fields."""
 
+import os
 from datetime import timedelta
 from typing import Any, TypeAlias
 
@@ -31,6 +32,13 @@ def field(number: int, data: bytes) -> bytes:
 
 def _varint(number: int) -> bytes:
     return b"%c" % number if number < 128 else b"%c%b" % (number & 127 | 128, _varint(number >> 7))
+
+
+def random_uuid() -> str:
+    """Like `str(uuid.uuid4())`, without the cost of its object (RFC 9562 §5.4)."""
+    data = os.urandom(16)
+    text = data.hex()
+    return f"{text[:8]}-{text[8:12]}-4{text[13:16]}-{'89ab'[data[8] >> 6]}{text[17:20]}-{text[20:]}"
 
 
 def command(kind: str, /, **attributes: object) -> pb.Command:

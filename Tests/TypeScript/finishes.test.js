@@ -5,10 +5,35 @@ const { test } = require("node:test");
 const { Run } = require("../../SDKs/TypeScript/dist/replay/run");
 const { Point, Points } = require("../../SDKs/TypeScript/dist/worker/points");
 
-test("held lines end one beyond their limit", () => {
-  const run = Object.assign(new Run({ app: {}, logger: { info: assert.fail } }, "run"), { heldLines: [] });
-  for (let count = 0; count < 500; count++) run.logger.info("line");
-  assert.equal(run.heldLines.length, 101);
+/** A run whose code executes on an assumption, and the lines that reach its logger. */
+function assuming() {
+  const lines = [];
+  const logger = { info: (...parts) => lines.push(parts) };
+  return [Object.assign(new Run({ app: {}, logger }, "run"), { heldLines: [] }), lines];
+}
+
+test("a held line has the values that its arguments had at the call", () => {
+  const [[run, lines], order] = [assuming(), { items: new Set([1]), at: new Date(5) }];
+  run.logger.info("order", order);
+  order.items.clear();
+  const [write] = run.heldLines;
+  assert.deepEqual([lines, run.needsRealTask], [[], false]);
+  run.heldLines = undefined;
+  write();
+  assert.deepEqual(lines, [["order", { items: new Set([1]), at: new Date(5) }]]);
+});
+
+test("over 100 lines, or one that cannot be copied, need a real workflow task", () => {
+  for (const [count, detail, needsRealTask] of [
+    [100, 1, false],
+    [500, 1, true],
+    [1, new Point(), true],
+    [1, () => {}, true],
+  ]) {
+    const [run] = assuming();
+    for (let index = 0; index < count; index++) run.logger.info("line", detail);
+    assert.deepEqual([run.needsRealTask, run.heldLines.length <= 100], [needsRealTask, true]);
+  }
 });
 
 test("each miss doubles the tasks that a point needs, up to a limit", () => {

@@ -1,6 +1,6 @@
 // No outcome of a call, a query or a stall is lost or misreported.
 
-const { deepStrictEqual: equal, match, notStrictEqual: differs, rejects } = require("node:assert");
+const { deepStrictEqual: equal, notStrictEqual: differs, rejects } = require("node:assert");
 const { execFile } = require("node:child_process");
 const { test } = require("node:test");
 const { inspect, promisify } = require("node:util");
@@ -294,12 +294,14 @@ test("the logger gets the values that its arguments had at the call", async (t) 
     value.url.pathname = "later";
     await ctx.step("last", () => {});
   });
+  const shown = (value) => [
+    inspect(value),
+    JSON.stringify({ ...value, all: 0 }),
+    value.price.cents,
+    value.error instanceof Failed,
+  ];
   const lines = [];
-  await served(t, app, { logger: { ...console, info: (...parts) => lines.push(parts) } });
+  await served(t, app, { logger: { ...console, info: (message, value) => lines.push([message, shown(value)]) } });
   await (await fn.start()).result();
-  const [, logged] = lines.find(([message]) => message === "before");
-  equal(inspect({ ...logged, url: 0 }), inspect({ ...make(), url: 0 }));
-  equal(JSON.stringify({ ...logged, all: 0 }), JSON.stringify({ ...make(), all: 0 }));
-  equal([logged.price.cents, logged.error instanceof Failed], [100, true]);
-  match(inspect(logged.url), /href: 'http:\/\/a\/'/);
+  equal(lines, [["before", shown(make())]]);
 });

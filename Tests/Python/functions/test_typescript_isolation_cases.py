@@ -16,3 +16,7 @@ def test_a_function_gives_one_ledger_alone_among_bad_neighbours_and_with_any_cac
 
 def test_no_function_sees_the_stores_of_the_request_that_has_loaded_the_package(address, tmp_path):
     assert json.loads(output(tmp_path, *command_of("typescript", "late_load"), address)) == ["none", "none"]
+
+
+def test_only_a_failure_that_nothing_awaits_stalls_its_run(tmp_path):
+    assert json.loads(output(tmp_path, *command_of("typescript", "rejections"))) == ["forgotten", "branch", "saga"]

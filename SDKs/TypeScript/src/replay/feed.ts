@@ -27,7 +27,7 @@ function readMarker(run: Run, { eventId, userMetadata: { summary }, markerRecord
   if (markerName === PATCH_MARKER) run.patches.load(unpack(details["patch-data"]) as PatchRecord, eventId);
   if (markerName === SEEN_MARKER) run.seen?.load(unpack(details.seen) as SeenRecord, eventId);
   if (markerName === UNFIT_MARKER) run.signals.unfit.add(Number(unpack(details.signal)));
-  if (markerName === PIN_MARKER) run.pins.set(String(unpack(details.key)), { payload: details.value.payloads[0], eventId });
+  if (markerName === PIN_MARKER) run.keepPin(String(unpack(details.key)), details.value.payloads[0], eventId);
   if (markerName === WAIT_MARKER) run.recordedWaits = encodingOf(summary) ? String(take(summary)) : "";
 }
 

@@ -1,30 +1,39 @@
 // Functions use native promises. Each executes in a macrotask of its own, so whatever happens then is its doing.
 
-import { ignore } from "../errors";
-import { type Rejections, watchMacrotask } from "./runtime";
+import { blocked, collectRejections, type Rejections, reportsLate, watchMacrotasks } from "./runtime";
 import { Variables } from "./variables";
 
-let isOpen = false;
+const waiting: (() => void)[] = [];
+const ended: (() => void)[] = [];
+let unwatch: (() => void) | undefined;
 
 export function isIsolated(): boolean {
-  return isOpen;
+  return unwatch !== undefined;
+}
+
+function close(): void {
+  unwatch?.();
+  unwatch = undefined;
+  for (const settle of ended.splice(0)) reportsLate ? setImmediate(settle) : settle();
+}
+
+/** No macrotask of the application comes between these, so they share one watch. */
+function schedule(): void {
+  for (const job of waiting.splice(0)) setImmediate(job);
+  setImmediate(close);
 }
 
 /** `work` must await only promises and ticks. All of those run between two immediates. */
-export function isolated<T>(work: () => Promise<T>, variables = new Variables(), rejections?: Rejections): Promise<T> {
-  return new Promise((resolve, reject) => {
-    let outcome: Promise<T>;
-    let unwatch: () => void;
-    setImmediate(() => {
-      isOpen = true;
-      unwatch = watchMacrotask(rejections);
-      outcome = variables.enter(work);
-      outcome.catch(ignore);
-    });
-    setImmediate(() => {
-      isOpen = false;
-      unwatch();
-      outcome.then(resolve, reject);
-    });
-  });
+export function isolated<T>(work: () => Promise<T>, variables = new Variables(), owner?: Rejections): Promise<T> {
+  if (!waiting.length) blocked().then(schedule);
+  return new Promise((resolve, reject) =>
+    waiting.push(() => {
+      unwatch ??= watchMacrotasks();
+      collectRejections(owner);
+      variables.enter(work).then(
+        (value) => ended.push(() => resolve(value)),
+        (error) => ended.push(() => reject(error)),
+      );
+    }),
+  );
 }

@@ -7,7 +7,7 @@ import type { StepBody } from "../types";
 import { duration, lengthOf, milliseconds } from "../wire/durations";
 import { STEP_ID_KEY, TICKET_ENCODING, UNDOES_KEY } from "../wire/names";
 import type { Init } from "../wire/protobuf";
-import { type Command, type Header, ParentClosePolicy, type Payload, type Payloads } from "../wire/schema";
+import { type Command, CommandType, type Header, ParentClosePolicy, type Payload, type Payloads } from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { bytesOf, labelled, put, sizeOf } from "../wire/values";
 import type { Cancellation } from "./cancellations";
@@ -89,7 +89,7 @@ export class Activity extends Operation {
       shared: policyOf({ attempts, timeout, backoff, backoffMax, lease, queue, onMaxAttempts, hasOwnTimeout }),
       requestEagerExecution: false,
     };
-    super(run, id, command("scheduleActivityTask", attributes));
+    super(run, id, { commandType: CommandType.SCHEDULE_ACTIVITY_TASK, scheduleActivityTaskCommandAttributes: attributes });
     this.attributes = attributes;
     this.choosesPause = onMaxAttempts === "pause";
   }

@@ -20,7 +20,6 @@ import type { Holder } from "./objects/holder";
 import type { Branch } from "./operation";
 import { Wait } from "./operations";
 import { Patches } from "./patches";
-import type { Rejections } from "./runtime";
 import { IO_REMEDY } from "./scheduler";
 import { Signals } from "./signals";
 import { RunState } from "./state";
@@ -47,7 +46,8 @@ export class Run extends RunState {
   readonly patches = new Patches(this);
   /** The search attributes that the next run inherits. */
   readonly attributes: Record<string, api.Payload> = {};
-  readonly rejections: Rejections = new Map();
+  /** By their promises, the errors of its code that nothing has handled so far. */
+  unhandled?: Map<unknown, unknown>;
   updates?: Updates;
   holder?: Holder;
   /** The objects whose keys it or a waiting ancestor holds. */
@@ -237,7 +237,7 @@ export class Run extends RunState {
 
   /** Whether the function's result would hide a failure. The runtime tells that only after the macrotask of its code. */
   hidesFailure(): boolean {
-    if (!this.rejections.size || !this.rules.hasSafeEnds || this.isCancelRequested) return false;
+    if (!this.unhandled?.size || !this.rules.hasSafeEnds || this.isCancelRequested) return false;
     return this.hasEnded() && "value" in Object(this.outcome);
   }
 
@@ -258,7 +258,7 @@ export class Run extends RunState {
       const written = this.holder && this.hasEnded() ? this.holder.write() : undefined;
       if (written instanceof Failed) return this.commandFor({ error: written });
       this.stateMarker = written;
-      return command("completeWorkflowExecution", { result });
+      return { commandType: api.CommandType.COMPLETE_WORKFLOW_EXECUTION, completeWorkflowExecutionCommandAttributes: { result } };
     }
     const cause = intended(outcome.error);
     if (!cause) throw outcome.error;

@@ -5,24 +5,25 @@ import { Cancelled, ignore, intended, UsageError } from "../errors";
 
 type Listener = (...details: unknown[]) => void;
 /** By their promises, the errors of a run that nothing has handled so far. */
-export type Rejections = Map<unknown, unknown>;
+export type Rejections = { unhandled?: Map<unknown, unknown> };
 const REJECTION = "unhandledRejection";
 const events: EventEmitter = process;
 const { Bun, Deno } = globalThis as { Bun?: { main: string }; Deno?: object };
-/**
- * Whether the runtime tells in time which rejections are unhandled, and does nothing else about them. Bun and Deno tell too late,
- * a flag makes Node.js exit or warn, and a test runner's sandbox has only a copy of `process`.
- */
-export const findsRejections =
-  !Bun &&
-  !Deno &&
-  process instanceof Object &&
-  !/unhandled.rejections.(strict|warn)/.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`);
+// `bun test` asks no listener about rejections.
+const isBunTest = /[._](test|spec)\.[cm]?[jt]sx?$/.test(Bun?.main ?? "");
+// A flag makes Node.js exit or warn despite a listener, and a test runner's sandbox has only a copy of `process`.
+const hasFlag = /unhandled.rejections.(strict|warn)/.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`);
+/** Whether the runtime tells the SDK which rejections are unhandled, and does nothing else about them. */
+export const findsRejections = !isBunTest && !hasFlag && process instanceof Object;
+/** It tells that only after all immediates of an iteration. */
+export const reportsLate = Boolean(Bun ?? Deno);
 
 // Bun runs the first tick of a process before the microtasks that are queued.
 process.nextTick(ignore);
 
 let hasTicked = false;
+let hasAbsorbed = false;
+const owners = new WeakMap<object, Rejections>();
 let watched: Rejections | undefined;
 
 function ownTick(callback: () => void): void {
@@ -39,21 +40,30 @@ export function blocked(): Promise<void> {
 /**
  * Streams and other libraries continue by ticks, so the code is not blocked while one is queued. Only `async_hooks` would tell
  * that, which Bun and Deno lack, and which slows all promises down. So this is the one global that a worker wraps, and only
- * within the macrotask in which functions execute. Returns what ends the watch.
+ * within the macrotasks in which functions execute. Returns what ends the watch.
  */
-export function watchMacrotask(rejections?: Rejections): () => void {
+export function watchMacrotasks(): () => void {
   const outer = process.nextTick;
   absorbRejections();
-  watched = findsRejections ? rejections : undefined;
   process.nextTick = (...args) => {
     hasTicked = true;
     outer.apply(process, args);
   };
   return () => {
     process.nextTick = outer;
-    watched = undefined;
+    if (!Bun) watched = undefined;
     releaseRejections();
   };
+}
+
+/** In Bun, the rejections of `owner` follow this one. */
+class Opening {
+  constructor(readonly owner?: Rejections) {}
+}
+
+export function collectRejections(owner?: Rejections): void {
+  if (findsRejections && Bun) Promise.reject(new Opening(owner));
+  else if (findsRejections) watched = owner;
 }
 
 /** Whether watched code has queued a tick since the last call. */
@@ -63,9 +73,17 @@ export function takeTicks(): boolean {
   return result;
 }
 
-function absorb(reason: unknown, promise?: unknown): void {
+function forgive(promise: unknown): void {
+  owners.get(promise as object)?.unhandled?.delete(promise);
+}
+
+function absorb(reason: unknown, promise: unknown): void {
+  hasAbsorbed = true;
   try {
-    if (!(intended(reason) instanceof Cancelled)) watched?.set(promise, reason);
+    if (watched && !(intended(reason) instanceof Cancelled)) {
+      owners.set(promise as object, watched);
+      watched.unhandled = (watched.unhandled ?? new Map()).set(promise, reason);
+    }
     if (!intended(reason)) console.warn("a branch of a durable function has failed, and nothing awaits it yet:", reason);
   } catch {
     // An error that cannot be printed must not end the process either.
@@ -89,9 +107,11 @@ function listenAlone(name: string, listener: Listener): () => void {
 
 /** Node.js reports rejections after each macrotask, and warns of those that are handled later. */
 function guardNode(): () => void {
-  const ends = [listenAlone(REJECTION, absorb), listenAlone("rejectionHandled", (promise) => watched?.delete(promise))];
+  const end = listenAlone(REJECTION, absorb);
+  const other = hasAbsorbed ? listenAlone("rejectionHandled", forgive) : ignore;
   return () => {
-    for (const end of ends) end();
+    end();
+    other();
   };
 }
 
@@ -101,7 +121,7 @@ function guardDeno(): () => void {
   const listener = (event: Event): void => {
     event.preventDefault();
     event.stopImmediatePropagation();
-    absorb(Reflect.get(event, "reason"));
+    absorb(Reflect.get(event, "reason"), Reflect.get(event, "promise"));
   };
   target.addEventListener("unhandledrejection", listener, { capture: true });
   return () => target.removeEventListener("unhandledrejection", listener, { capture: true });
@@ -138,7 +158,8 @@ class BunGuard {
   private readonly route = (reason: unknown, promise: unknown): void => {
     if (reason === this.opening) this.isWithin = true;
     else if (reason === this.closing) this.close();
-    else if (this.isWithin) absorb(reason);
+    else if (reason instanceof Opening) watched = reason.owner;
+    else if (this.isWithin) absorb(reason, promise);
     else if (this.hidden.length) for (const listener of this.hidden) listener.call(process, reason, promise);
     else
       process.nextTick(() => {
@@ -148,6 +169,7 @@ class BunGuard {
 
   private close(): void {
     this.isWithin = false;
+    watched = undefined;
     if (--this.bracketCount) return;
     events.off("newListener", this.hideSoon);
     for (const listener of this.hidden.splice(0)) events.on(REJECTION, listener);
@@ -156,9 +178,13 @@ class BunGuard {
 }
 
 function chooseGuard(): () => () => void {
-  if (!Bun) return Deno ? guardDeno : guardNode;
-  // `bun test` asks no listener, and would fail each test for the brackets.
-  return /[._](test|spec)\.[cm]?[jt]sx?$/.test(Bun.main) ? () => ignore : new BunGuard().guard;
+  if (!reportsLate) return guardNode;
+  if (Deno)
+    (globalThis as unknown as EventTarget).addEventListener("rejectionhandled", (event) =>
+      forgive(Reflect.get(event, "promise")),
+    );
+  else events.on("rejectionHandled", forgive);
+  return Deno ? guardDeno : isBunTest ? () => ignore : new BunGuard().guard;
 }
 
 const guard = chooseGuard();

@@ -22,20 +22,26 @@ export interface Difference {
   text: string;
 }
 
+/** The records of a history, and how the code has used them. */
+class Past {
+  /** By kind and position. */
+  readonly draws = new Map<string, { kind: DrawKind; numbers: number[]; usedCount: number; eventId: number }>();
+  /** The keys of those that the code of the last workflow task did not make. */
+  dropped = new Set<string>();
+  /** The kinds that the code has drawn in the past, at a position whose record is missing or dropped. */
+  addedKinds = "";
+  /** The recorded signals that the code has yet to take, by their ids. */
+  readonly signals = new Map<number, { position: string; name: string; eventId: number }>();
+  readonly found: Difference[] = [];
+}
+
 export class Seen {
   private wake: number | string = 0;
   private after = "";
   private drawCount = 0;
   private fresh?: SeenRecord;
-  /** The recorded draws, by kind and position, and how the code has used them. */
-  private readonly draws = new Map<string, { kind: DrawKind; numbers: number[]; usedCount: number; eventId: number }>();
-  /** The keys of those that the code of the last workflow task did not make. */
-  private dropped?: Set<string>;
-  /** The kinds that the code has drawn in the past, at a position whose record is missing or dropped. */
-  private addedKinds = "";
-  /** The recorded signals that the code has yet to take, by their ids. */
-  private readonly signals = new Map<number, { position: string; name: string; eventId: number }>();
-  private readonly found: Difference[] = [];
+  /** Most runs never need it. */
+  private past?: Past;
 
   private get position(): string {
     return `${this.wake}/${this.after}`;
@@ -50,26 +56,33 @@ export class Seen {
     this.after = operationId;
   }
 
+  private ownPast(): Past {
+    this.past ??= new Past();
+    return this.past;
+  }
+
   load({ draws = [], signals = [], dropped }: SeenRecord, eventId: number): void {
-    if (dropped) this.dropped = new Set(dropped.map(([position, kind]) => kind + position));
+    const past = this.ownPast();
+    if (dropped) past.dropped = new Set(dropped.map(([position, kind]) => kind + position));
     for (const [position, firstNumber, kinds] of draws) {
       for (const [index, kind] of ([...kinds] as DrawKind[]).entries()) {
-        const group = this.draws.get(kind + position) ?? { kind, numbers: [] as number[], usedCount: 0, eventId };
+        const group = past.draws.get(kind + position) ?? { kind, numbers: [] as number[], usedCount: 0, eventId };
         group.numbers.push(firstNumber + index);
-        this.draws.set(kind + position, group);
+        past.draws.set(kind + position, group);
       }
       this.drawCount = Math.max(this.drawCount, firstNumber + kinds.length - 1);
     }
-    for (const [position, name, signalId] of signals) this.signals.set(signalId, { position, name, eventId });
+    for (const [position, name, signalId] of signals) past.signals.set(signalId, { position, name, eventId });
   }
 
   /** The number from which the value follows. A draw without a record gets one that no other has had. */
   draw(kind: DrawKind, isPast: boolean): number {
     const { position } = this;
-    const group = this.draws.get(kind + position);
+    const past = this.ownPast();
+    const group = past.draws.get(kind + position);
     const recorded = group?.numbers[group.usedCount++];
-    const isAdded = isPast && (!group || this.dropped?.has(kind + position));
-    if (isAdded && !this.addedKinds.includes(kind)) this.addedKinds += kind;
+    const isAdded = isPast && (!group || past.dropped.has(kind + position));
+    if (isAdded && !past.addedKinds.includes(kind)) past.addedKinds += kind;
     if (recorded) return recorded;
     this.fresh ??= {};
     this.fresh.draws ??= [];
@@ -80,23 +93,24 @@ export class Seen {
   }
 
   wasTaken(signalId: number): boolean {
-    return this.signals.has(signalId);
+    return this.ownPast().signals.has(signalId);
   }
 
   take(name: string, signalId: number, isPast: boolean): void {
     const { position } = this;
-    const recorded = this.signals.get(signalId);
-    this.signals.delete(signalId);
+    const past = this.ownPast();
+    const recorded = past.signals.get(signalId);
+    past.signals.delete(signalId);
     this.after = `signal ${name}`;
     if (recorded) {
       if (recorded.position === position) return;
       const text = `records that the function took the signal '${name}' at another point`;
-      this.found.push({ eventId: recorded.eventId, text });
+      past.found.push({ eventId: recorded.eventId, text });
       return;
     }
     if (isPast) {
       const text = `has brought a signal '${name}' that the function left unread, but now it takes that`;
-      this.found.push({ eventId: Math.max(1, signalId), text });
+      past.found.push({ eventId: Math.max(1, signalId), text });
     }
     this.fresh ??= {};
     this.fresh.signals ??= [];
@@ -105,23 +119,24 @@ export class Seen {
 
   /** Ends a replay, and drops the records. Draws that were only added, or only removed, leave the others as they were. */
   differences(): Difference[] {
-    const found = this.found.splice(0);
+    const past = this.ownPast();
+    const found = past.found.splice(0);
     const dropped: [string, DrawKind][] = [];
-    for (const [key, { kind, numbers, usedCount, eventId }] of this.draws) {
+    for (const [key, { kind, numbers, usedCount, eventId }] of past.draws) {
       if (!usedCount) dropped.push([key.slice(1), kind]);
-      if (!usedCount !== Boolean(this.dropped?.has(key))) this.fresh = { ...this.fresh, dropped };
+      if (!usedCount !== past.dropped.has(key)) this.fresh = { ...this.fresh, dropped };
       if (usedCount && usedCount !== numbers.length) {
         const text = `records ${numbers.length} of ${CALLS[kind]} at a point where the function now draws ${usedCount}`;
         found.push({ eventId, text });
       }
-      if (usedCount < numbers.length && !this.dropped?.has(key) && this.addedKinds.includes(kind)) {
+      if (usedCount < numbers.length && !past.dropped.has(key) && past.addedKinds.includes(kind)) {
         found.push({ eventId, text: `records a ${CALLS[kind]} that the function now draws at another point` });
       }
     }
-    for (const { name, eventId } of this.signals.values()) {
+    for (const { name, eventId } of past.signals.values()) {
       found.push({ eventId, text: `records that the function took a signal '${name}', but now it does not` });
     }
-    this.draws.clear();
+    past.draws.clear();
     return found;
   }
 

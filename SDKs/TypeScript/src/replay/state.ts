@@ -1,6 +1,7 @@
 // The state that the operations of a run share: their ids, their values, and the commands that the history lacks.
 
 import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
+import { isDeepStrictEqual } from "node:util";
 import { ignore, Unfit } from "../errors";
 import type { Logger, Schema, StepOptions } from "../options";
 import { PIN_MARKER } from "../wire/names";
@@ -18,15 +19,24 @@ import type { Branch, Operation, Owner } from "./operation";
 import { Room } from "./room";
 import { Scheduler } from "./scheduler";
 import type { Seen } from "./seen";
-import { snapshot } from "./snapshots";
 
 // The message of a schema's error that a history keeps. The rest is cut.
 const MESSAGE_BYTE_COUNT_MAX = 8_000;
 /** Code that logs more between two steps runs in a workflow task. */
-export const HELD_LINE_COUNT_MAX = 100;
+const HELD_LINE_COUNT_MAX = 100;
 
 /** It slows all promises of Node.js 20 down, but only once it is used. */
 export const scopes = new AsyncLocalStorage<Branch | undefined>();
+
+/** None unless the copy is equal, which that of an object of a class is not. */
+function copyOf<T extends unknown[]>(parts: T): T | undefined {
+  try {
+    const copy = parts.map((part) => (Object(part) === part ? structuredClone(part) : part)) as T;
+    return isDeepStrictEqual(copy, parts) ? copy : undefined;
+  } catch {
+    return undefined;
+  }
+}
 
 export abstract class RunState extends Scheduler implements Owner, Pins {
   /** Its keys derive from this: its seed, the choice of its parent or predecessor, or the run that resets have started from. */
@@ -59,7 +69,7 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   /** Commands that nothing waits for: markers and search attributes. */
   readonly notes: Init<api.Command>[] = [];
   /** The values that schemas have drawn. */
-  readonly pins = new Map<string, { payload: api.Payload; eventId?: number }>();
+  pins?: Map<string, { payload: api.Payload; eventId?: number }>;
   /** Its worker moves large values to a store. */
   readonly hasStore = this.host.client?.settings.store !== undefined;
   isReplaying = false;
@@ -70,10 +80,12 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   readonly views = new Views(this);
   /** Those in whose place a call of an object has returned its result. */
   private owed?: Set<Cancellation>;
-  /** The code has read `ctx.isReplaying`, so it may have an effect that no worker can hold back. */
-  hasAskedIfReplaying = false;
-  /** The writers of log lines, while the code runs on an assumption. One more than the limit shows that some are missing. */
+  /** The code may have an effect that no worker can hold back: it has read `ctx.isReplaying`, or logged too much. */
+  needsRealTask = false;
+  /** The writers of log lines, while the code runs on an assumption. */
   heldLines?: (() => void)[];
+  /** A logger reads the clock and does I/O, which is no mistake of the function. */
+  isLogging = false;
   isCancelRequested = false;
   /** The server's advice to continue as new: in the last workflow task that has started, and as the code sees it. */
   isLong = false;
@@ -108,23 +120,26 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
 
   /** Code that asks on an assumption is discarded, and a real workflow task runs it again. */
   askIfReplaying(): boolean {
-    this.hasAskedIfReplaying ||= isIsolated();
+    this.needsRealTask ||= isIsolated();
     return this.heldLines !== undefined || this.isRepeating();
   }
 
-  /** A logger reads the clock and does I/O, so it runs outside of the function. Its error would end the process there. */
   private log(level: keyof Logger, ...parts: Parameters<Logger["info"]>): void {
-    if (this.isRepeating()) return;
-    const copies = snapshot(parts);
-    const write = (): void => {
+    if (this.heldLines) {
+      // The code may change the arguments before the line is written.
+      const copy = this.heldLines.length < HELD_LINE_COUNT_MAX && copyOf(parts);
+      if (copy) this.heldLines.push(AsyncResource.bind(() => this.log(level, ...copy)));
+      else this.needsRealTask = true;
+    } else if (!this.isRepeating()) {
+      this.isLogging = true;
       try {
-        this.host.logger[level](...copies);
+        this.host.logger[level](...parts);
       } catch (error) {
+        // A replay does not log, and must take the same path.
         console.error(`the logger has failed for the run ${JSON.stringify(this.workflowId)}:`, error);
       }
-    };
-    if (!this.heldLines) setImmediate(write);
-    else if (this.heldLines.length <= HELD_LINE_COUNT_MAX) this.heldLines.push(AsyncResource.bind(write));
+      this.isLogging = false;
+    }
   }
 
   scope(): Branch | undefined {
@@ -269,11 +284,16 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   }
 
   pinned(key: string): api.Payload | undefined {
-    return this.pins.get(key)?.payload;
+    return this.pins?.get(key)?.payload;
+  }
+
+  keepPin(key: string, payload: api.Payload, eventId?: number): void {
+    this.pins ??= new Map();
+    this.pins.set(key, { payload, eventId });
   }
 
   pin(key: string, payload: api.Payload): void {
-    this.pins.set(key, { payload });
+    this.keepPin(key, payload);
     this.notes.push(marker(PIN_MARKER, { key: pack(key), value: { payloads: [payload] } }));
   }
 }

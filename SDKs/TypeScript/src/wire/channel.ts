@@ -12,7 +12,7 @@ import { decode, encode } from "./protobuf";
 import type { HistoryEvent, Messages, WorkflowExecution } from "./schema";
 import type { Settings } from "./settings";
 import { reasonIn, refusesSize } from "./statuses";
-import { Roster } from "./tables";
+import { type Place, Roster } from "./tables";
 import { Transfers } from "./transfers";
 import { TASK_METHODS } from "./unread";
 
@@ -92,7 +92,7 @@ class Method {
 
 /** Each attempt sends the same bytes, and so the same request id. */
 class Call {
-  place: object | undefined = undefined;
+  place: Place | undefined = undefined;
   private readonly method = Method.named(this.name);
   private link?: Link;
   private stream?: Stream;

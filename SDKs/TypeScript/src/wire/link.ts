@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import type { Peers } from "./peers";
 import { CODES, HTTP_CODES, RESET_CODES } from "./statuses";
-import { Roster } from "./tables";
+import { type Place, Roster } from "./tables";
 import { SMALL_BYTE_COUNT_MAX, Uplink } from "./uplink";
 
 // One answer of the server.
@@ -26,7 +26,7 @@ export const UNSENT = "UNSENT";
 export type Done = (code: string, content: Buffer | string) => void;
 
 export class Stream {
-  place: object | undefined = undefined;
+  place: Place | undefined = undefined;
   /** It has none until it begins. */
   id = 0;
   deadline = 0;

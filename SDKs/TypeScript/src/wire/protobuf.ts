@@ -17,7 +17,7 @@ export type Fields = Record<string, unknown>;
 /** Further fields that many messages of one type have as their property `shared`. The first of them encodes these. */
 export interface SharedFields<T> {
   readonly fields: Init<T>;
-  data: Uint8Array | undefined;
+  data?: Uint8Array;
 }
 
 export enum Kind {

@@ -34,32 +34,46 @@ export class Table<K extends string | number, V extends object> {
   }
 }
 
-/** Such a set. Each member can join only one roster, and only once. */
-export class Roster<T extends { place: object | undefined }> {
-  private readonly places = new Set<{ member?: T } | undefined>();
+/** Where a member stands in its roster. */
+export interface Place {
+  readonly roster: object;
+  member: unknown;
+  previous: Place | undefined;
+  next: Place | undefined;
+}
 
-  get size(): number {
-    return this.places.size;
-  }
+/** Such a set, as a linked list. Each member can join only one roster, and only once. */
+export class Roster<T extends { place: Place | undefined }> {
+  size = 0;
+  private last: Place | undefined = undefined;
 
   add(member: T): this {
-    member.place = { member };
-    this.places.add(member.place);
+    member.place = { roster: this, member, previous: this.last, next: undefined };
+    if (this.last) this.last.next = member.place;
+    this.last = member.place;
+    this.size++;
     return this;
   }
 
   has(member: T): boolean {
-    return this.places.has(member.place);
+    return member.place?.roster === this;
   }
 
   delete(member: T): boolean {
-    if (!this.places.delete(member.place)) return false;
-    (member.place as { member?: T }).member = undefined;
+    const { place } = member;
+    if (place?.roster !== this) return false;
+    if (place.previous) place.previous.next = place.next;
+    if (place.next) place.next.previous = place.previous;
+    else this.last = place.previous;
+    member.place = place.member = place.previous = place.next = undefined;
+    this.size--;
     return true;
   }
 
   /** The oldest comes first. It skips those that join or leave meanwhile. */
   *[Symbol.iterator](): Iterator<T> {
-    for (const place of [...this.places]) if (place?.member) yield place.member;
+    const members: T[] = [];
+    for (let place = this.last; place; place = place.previous) members.push(place.member as T);
+    for (const member of members.reverse()) if (this.has(member)) yield member;
   }
 }

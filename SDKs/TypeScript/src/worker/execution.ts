@@ -8,6 +8,7 @@ import type { StepBody } from "../types";
 import { lengthOf } from "../wire/durations";
 import { PAUSE_SOURCE, UNBEGUN_SOURCE } from "../wire/names";
 import type { PollActivityTaskQueueResponse } from "../wire/schema";
+import type { Place } from "../wire/tables";
 import { traced } from "../wire/traces";
 import { toJson } from "../wire/values";
 import { StepAttempt } from "./attempt";
@@ -36,7 +37,7 @@ export interface Executor {
 export class Execution {
   readonly task = this.lease.task;
   readonly arrived = performance.now();
-  place: object | undefined = undefined;
+  place: Place | undefined = undefined;
   /** When the body or a middleware began. */
   began?: number;
   /** Why the step pauses, if it has read a key that nobody knows. */

@@ -4,8 +4,8 @@
 import { UsageError } from "../errors";
 import type { Step } from "../replay/operations";
 import type { Run } from "../replay/run";
-import { encode } from "../wire/protobuf";
-import type { FinishStepResponse, Payloads } from "../wire/schema";
+import { encode, type SharedFields } from "../wire/protobuf";
+import type { FinishStepRequest, FinishStepResponse, Payloads } from "../wire/schema";
 import { Table } from "../wire/tables";
 import { FINISH_BYTE_COUNT_MAX, repeatMilliseconds, type Shared } from "./decisions";
 import type { Lease } from "./lease";
@@ -32,6 +32,7 @@ export class Finishes implements Finisher {
   readonly speculations = new Table<string, Speculation>();
   private readonly calls = chosenCalls();
   private resumeAt = 0;
+  private readonly shared: SharedFields<FinishStepRequest> = { fields: { stickyQueue: this.runs.worker.stickyQueue.name } };
 
   constructor(private readonly runs: Shared) {}
 
@@ -48,9 +49,11 @@ export class Finishes implements Finisher {
     const { runs } = this;
     const { runId } = lease.task.workflowExecution;
     const speculation = stored && this.speculate(lease, step);
-    const decisions = speculation && (await speculation.decide(stored));
-    const lastEventId = decisions && speculation.forecast.lastId;
-    const data = encode("FinishStepRequest", { stickyQueue: runs.worker.stickyQueue.name, decisions, lastEventId }, request);
+    let decisions = speculation && (await speculation.decide(stored));
+    if (speculation?.entry.run.hidesFailure()) decisions = undefined;
+    const lastEventId = decisions && speculation?.forecast.lastId;
+    const fields = { shared: this.shared, decisions, lastEventId };
+    const data = encode("FinishStepRequest", fields, request);
     const sent = performance.now();
     // A repetition gets a task only while that is valid, so the task's age counts from the last try.
     let tried = sent;

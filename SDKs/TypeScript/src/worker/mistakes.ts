@@ -44,7 +44,8 @@ function culprit(mistake: string): string | undefined {
 
 function check(mistake: string): void {
   const run = executingRun() as Run | undefined;
-  const line = run && watchers.has(run.host) && run.rules.checksMistakes && !run.isRepeating() && culprit(mistake);
+  if (!run || !watchers.has(run.host) || !run.rules.checksMistakes || run.isRepeating() || run.isLogging) return;
+  const line = culprit(mistake);
   if (line) run.refuse(`at ${line}, the function ${mistake}`);
 }
 

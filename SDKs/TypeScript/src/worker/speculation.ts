@@ -5,7 +5,6 @@ import { Feed } from "../replay/feed";
 import type { Forecast } from "../replay/forecast";
 import { isolated } from "../replay/isolation";
 import { blocked } from "../replay/runtime";
-import { HELD_LINE_COUNT_MAX } from "../replay/state";
 import { encode } from "../wire/protobuf";
 import type { FinishStepResponse, Payloads } from "../wire/schema";
 import { sizeOf } from "../wire/values";
@@ -37,15 +36,14 @@ export class Speculation {
   ) {}
 
   /** The encoded decisions. None if a real task has to make them, or has to report a bug. */
-  async decide(result: Payloads): Promise<Buffer | undefined> {
+  decide(result: Payloads): Promise<Buffer | undefined> {
     const { run, commandByteCount } = this.entry;
     run.room.byteCount += commandByteCount + sizeOf(result) + EVENTS_BYTE_COUNT;
-    run.hasAskedIfReplaying = false;
+    run.needsRealTask = false;
     run.onDisturbed = (error) => {
       this.disturbance = error;
     };
-    const data = await isolated(() => this.execute(result), this.runs.variables, run.rejections);
-    return run.hidesFailure() ? undefined : data;
+    return isolated(() => this.execute(result), this.runs.variables, run);
   }
 
   private async execute(result: Payloads): Promise<Buffer | undefined> {
@@ -58,8 +56,7 @@ export class Speculation {
       decisions.collect();
       const data = encode("RespondWorkflowTaskCompletedRequest", decisions.completion, this.runs.versionFields);
       decisions.byteCount = data.length;
-      const isHidden = !run.hasAskedIfReplaying && this.lines.length <= HELD_LINE_COUNT_MAX;
-      return isHidden && decisions.canJoinResult() ? data : undefined;
+      return !run.needsRealTask && decisions.canJoinResult() ? data : undefined;
     } catch {
       // The code may not be blocked yet.
       await blocked();
@@ -100,7 +97,7 @@ export class Speculation {
   }
 
   private discard(): void {
-    if (this.entry.run.hasAskedIfReplaying) this.point.bar();
+    if (this.entry.run.needsRealTask) this.point.bar();
     else this.point.miss();
     this.runs.points.surprise(this.runId, this.forecast.startedId);
   }

@@ -39,7 +39,7 @@ function readable(thrown: unknown): unknown {
 }
 
 function unawaited(run: Run): UsageError {
-  const [cause] = run.rejections.values();
+  const [cause] = run.unhandled?.values() ?? [];
   const problem = `the function has returned, but nothing awaits a step or a branch that has failed (${newFailure(cause).message})`;
   return new UsageError(`${problem}: await it, or catch its error`, { cause });
 }
@@ -88,7 +88,7 @@ export class Turn {
       if (client.channel.hasSeenReference) await runs.large.loadTask(task, events, this.entry);
       const feed = this.feedOf(events);
       if (client.limits.finishesSteps) this.observe(events);
-      if (!(await isolated(() => this.decide(feed), runs.variables, run.rejections))) await this.resume(feed);
+      if (!(await isolated(() => this.decide(feed), runs.variables, run))) await this.resume(feed);
       if (run.hidesFailure()) throw unawaited(run);
       const { completion, bound, calling, closing } = decisions;
       if (calling) await client.requireObjects(calling.id, worker.app.lease);
@@ -157,7 +157,7 @@ export class Turn {
   private observe(events: api.HistoryEvent[]): void {
     const { points } = this.runs;
     const { forecast, run } = this.entry;
-    run.hasAskedIfReplaying = false;
+    run.needsRealTask = false;
     if (this.task.messages.length) points.surprise(this.runId, this.task.startedEventId);
     else if (forecast?.matches(events)) this.point = points.after(forecast.step);
     else points.observe(this.runId, events);
@@ -171,7 +171,7 @@ export class Turn {
       // Each pause leaves half of the time to the later ones.
       span /= 2;
       await expose(entry.run, performance.now() + span);
-    } while (!(await isolated(() => this.decide(feed), runs.variables, entry.run.rejections)));
+    } while (!(await isolated(() => this.decide(feed), runs.variables, entry.run)));
   }
 
   /** False if the feed has paused. */
@@ -193,7 +193,7 @@ export class Turn {
   }
 
   private rate(point: Point): void {
-    if (this.entry.run.hasAskedIfReplaying) point.bar();
+    if (this.entry.run.needsRealTask) point.bar();
     else if (this.isQuick && this.decisions.canJoinResult()) point.pass();
     else point.miss();
   }

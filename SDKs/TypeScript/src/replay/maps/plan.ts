@@ -107,7 +107,7 @@ function recordOf(run: Run, id: string, count: number, digest: string, limit: nu
     const record = take(pinned) as MapRecord;
     if (record.digest === digest) return record;
     const error = new Mismatch(
-      `[TMPRL1100] Event ${run.pins.get(id)?.eventId} records ${id} with ${record.count} items, but the function now gives it ` +
+      `[TMPRL1100] Event ${run.pins?.get(id)?.eventId} records ${id} with ${record.count} items, but the function now gives it ` +
         `${count} that differ in a value or in their order. Restore the former code, or guard the change with ctx.patched. ` +
         "Read the items in a step, so that each replay gets the same",
     );

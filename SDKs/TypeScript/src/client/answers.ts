@@ -18,9 +18,7 @@ export function pauseOf(runId: string, step: api.PausedStep): string {
 
 export class Pause {
   private readonly isInDoubt: boolean;
-  private readonly execution: api.WorkflowExecution;
-  private readonly number: number;
-  private readonly stepId: string;
+  private readonly names: { workflowId: string; runUuid: string; pauseId: number; activityId: string };
 
   constructor(
     private readonly client: Client,
@@ -33,16 +31,14 @@ export class Pause {
       throw new UsageError(`'${shown}' names no pause: give the \`pause\` of a paused step that describe() has returned`);
     }
     this.isInDoubt = parts[1] === "doubt";
-    this.execution = { workflowId, runId: parts[2] };
-    this.number = Number(parts[3]);
-    this.stepId = parts[4];
+    this.names = { workflowId, runUuid: parts[2], pauseId: Number(parts[3]), activityId: parts[4] };
   }
 
   async retryOrFail(answer: "retry" | "fail", options: { evenIfActed?: boolean }): Promise<void> {
     checkNames(options, ["evenIfActed"]);
     if (this.isInDoubt && !options.evenIfActed) {
       throw new UsageError(
-        `the step ${this.stepId} of '${this.execution.workflowId}' may have acted. ` +
+        `the step ${this.names.activityId} of '${this.names.workflowId}' may have acted. ` +
           `If it has, complete it with its result. If not, ${answer} it with { evenIfActed: true }`,
       );
     }
@@ -50,11 +46,11 @@ export class Pause {
   }
 
   async complete(result: api.Payloads): Promise<void> {
-    const { client, execution } = this;
+    const { client } = this;
     const payloads = result.payloads.map((one) => (encodingOf(one) === "json/plain" ? one : withNotes(one, { answer: true })));
     // A `StepResult` is no payload to the codec, so the value passes that within another request.
     const carrier = "SignalWorkflowExecution";
-    const data = await client.seal(carrier, client.encode(carrier, { workflowExecution: execution, input: { payloads } }));
+    const data = await client.seal(carrier, client.encode(carrier, { input: { payloads } }));
     try {
       await this.send("complete", decode(`${carrier}Request`, data).input.payloads[0]);
     } catch (error) {
@@ -64,17 +60,15 @@ export class Pause {
   }
 
   private async send(answer: string, result?: api.StepResult): Promise<void> {
-    const { workflowId, runId } = this.execution;
-    const request = { workflowId, runUuid: runId, activityId: this.stepId, pauseId: this.number, answer, result };
-    await this.client
-      .ask("AnswerStep", request)
-      .catch(new Write(`the answer to the step ${this.stepId} of`, workflowId, REPEAT).fail);
+    const write = new Write(`the answer to the step ${this.names.activityId} of`, this.names.workflowId, REPEAT);
+    await this.client.ask("AnswerStep", { ...this.names, answer, result }).catch(write.fail);
   }
 
   private async storedValues(): Promise<unknown[]> {
+    const { workflowId, runUuid: runId, activityId } = this.names;
     let scheduledId: number | undefined;
-    for await (const event of this.client.channel.storedEvents(this.execution)) {
-      if (event.activityTaskScheduledEventAttributes.activityId === this.stepId) scheduledId = event.eventId;
+    for await (const event of this.client.channel.storedEvents({ workflowId, runId })) {
+      if (event.activityTaskScheduledEventAttributes.activityId === activityId) scheduledId = event.eventId;
       const { scheduledEventId, result } = event.activityTaskCompletedEventAttributes;
       if (scheduledEventId === scheduledId) return LENIENT.unpackAll(await this.client.decoded(result));
     }

@@ -18,7 +18,6 @@ import { convert } from "../wire/codec";
 import { RARE_PING_MILLISECONDS } from "../wire/peers";
 import { decode, encode, has, type Init } from "../wire/protobuf";
 import { offloadReadable } from "../wire/readers";
-import { OBJECT_BYTE_COUNT_MAX } from "../wire/references";
 import {
   EventType,
   type HistoryEvent,
@@ -29,7 +28,6 @@ import {
   type WorkflowExecution,
 } from "../wire/schema";
 import type { Settings } from "../wire/settings";
-import { checkSize, sizeOf } from "../wire/values";
 
 // The deadline of a call that waits for a run. Proxies often end silent calls after a minute.
 const WAIT_MILLISECONDS = 45_000;
@@ -163,13 +161,6 @@ export class Client {
     const { runId, started, eagerWorkflowTask: task } = await this.channel.send(name, data);
     const isEager = task.taskToken.length > 0;
     return { runId, isNew: started || isEager, shortcut: isEager ? this.worker?.runs.takeStart(task, sent) : undefined };
-  }
-
-  /** With a codec, `seal` checks the size. */
-  checked(packed: Payloads, what: string): Payloads {
-    if (this.settings.store) checkSize(sizeOf(packed), what, OBJECT_BYTE_COUNT_MAX);
-    else if (!this.settings.codec) checkSize(sizeOf(packed), what, this.limits.payloadBytes);
-    return packed;
   }
 
   /** `further` replaces the encoded namespace and identity. */

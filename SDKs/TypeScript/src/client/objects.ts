@@ -18,13 +18,7 @@ import { REPEAT_WITH_ID, Write } from "./writes";
 const CALL_OPTIONS = ["id", "delay", "timeout", "attributes"];
 const PAGE_KEY_COUNT = 1_000;
 
-interface MethodDefinition {
-  readonly name: string;
-  readonly ownName: string;
-  readonly packedName: Payload;
-  readonly schema?: Schema<unknown>;
-  of(key: string): KeyedMethod;
-}
+type MethodDefinition = { readonly name: string; of(key: string): KeyedMethod };
 
 export class ClassDefinition implements ServedClass {
   readonly name = this.model.name;
@@ -60,12 +54,12 @@ export class ClassDefinition implements ServedClass {
   private define(name: string, body?: Body, schema?: Schema<unknown>): MethodDefinition {
     checkText(name, `the name of a method of ${this.name}`);
     const workflow = new Definition(this.app, this.name, this.queue, body);
+    const method = { name: `${this.name}.${name}`, ownName: name, packedName: put(name), schema };
     const of = (key: string): KeyedMethod => {
       checkKey(this.name, key);
       return new KeyedMethod(method, workflow, key, objectIdOf(this.name, key));
     };
-    const method = { name: `${this.name}.${name}`, ownName: name, packedName: put(name), schema, of };
-    return method;
+    return { name: method.name, of };
   }
 
   async read(key: string): Promise<unknown> {
@@ -96,7 +90,7 @@ class KeyedMethod implements Callable {
 
   /** `workflow` is the class as a type of workflows, with the chosen options. */
   constructor(
-    private readonly method: MethodDefinition,
+    private readonly method: { name: string; ownName: string; packedName: Payload; schema?: Schema<unknown> },
     private readonly workflow: Definition,
     readonly key: string,
     readonly objectId: string,

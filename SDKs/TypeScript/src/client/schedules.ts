@@ -1,17 +1,20 @@
-// The schedules that functions declare.
+// The schedules that functions declare, and those that code creates with arguments.
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CallError, UsageError } from "../errors";
-import type { Duration } from "../options";
+import type { Duration, StartOptions } from "../options";
+import type { ScheduleHandle } from "../runs";
+import { storedKey } from "../wire/attributes";
 import { PASSING_CODES } from "../wire/channel";
 import { duration } from "../wire/durations";
-import { storedKey } from "../wire/flow-keys";
 import { REFERENCES_HEADER } from "../wire/formats";
 import type { Init } from "../wire/protobuf";
-import type * as api from "../wire/schema";
+import * as api from "../wire/schema";
 import { put } from "../wire/values";
-import { type Client, codeOf } from "./client";
+import { type Client, codeOf, except } from "./client";
+import type { Target } from "./handle";
+import { REPEAT, Write } from "./writes";
 
 const RETRY_MILLISECONDS = 1_000;
 const ROLE_REMEDY = "serve the app once with the role application or operator";
@@ -41,7 +44,7 @@ async function checkSchedule(client: Client, scheduleId: string, declared: api.P
 }
 
 /** Refuses the two forms that the server reads unlike other programs. 7 fields are only the server's, so they are clear. */
-export function checkCron(when: string | number, scheduleId: string): void {
+function checkCron(when: string | number, scheduleId: string): void {
   const fields = String(when)
     .split("#")[0]
     .split(/\s+/)
@@ -61,12 +64,12 @@ export function checkCron(when: string | number, scheduleId: string): void {
   }
 }
 
-export function specOf(when: string | number): Init<api.ScheduleSpec> {
+function specOf(when: string | number): Init<api.ScheduleSpec> {
   return /[ @]/.test(String(when)) ? { cronString: [String(when)] } : { interval: [{ interval: duration(when as Duration) }] };
 }
 
 /** The schedule keeps its pause and its policies. */
-export function replaceSchedule(client: Client, id: string, known: api.DescribeScheduleResponse, schedule: Init<api.Schedule>) {
+function replaceSchedule(client: Client, id: string, known: api.DescribeScheduleResponse, schedule: Init<api.Schedule>) {
   const { state, policies } = known.schedule;
   // Without the token, the update could undo a pause that came after the read.
   const request = { scheduleId: id, requestId: randomUUID(), conflictToken: known.conflictToken };
@@ -144,5 +147,96 @@ export class Declarations {
     this.isDetached = true;
     const ids = [...this.pending].join(", ");
     if (ids) this.client.settings.logger.warn(`the app is up, and will declare the schedules ${ids} once the cluster responds`);
+  }
+}
+
+// How often one call tries to replace a schedule that others change at the same time.
+const REPLACEMENT_COUNT_MAX = 20;
+// The longest random pause grows by this with each try.
+const BACKOFF_MILLISECONDS = 50;
+const unlessMissing = except("NOT_FOUND");
+
+/** Refuses the schedule of another function. The arguments stay encoded. */
+async function describe(client: Client, { name, queue }: Target, scheduleId: string): Promise<api.DescribeScheduleResponse> {
+  const known = await client.channel.send("DescribeSchedule", client.encode("DescribeSchedule", { scheduleId }));
+  const { workflowType, taskQueue } = known.schedule.action.startWorkflow;
+  if (workflowType.name === name && taskQueue.name === queue) return known;
+  throw new UsageError(
+    `the schedule '${scheduleId}' starts '${workflowType.name}' in the queue '${taskQueue.name}', ` +
+      `and not '${name}' in '${queue}': choose another id`,
+  );
+}
+
+export async function setSchedule(
+  client: Client,
+  target: Target & { readonly chosen: StartOptions },
+  id: string,
+  when: string | number,
+  startWorkflow: Init<api.NewWorkflowExecutionInfo>,
+): Promise<ScheduleHandle> {
+  const unfit = (["delay", "id", "reuse", "signal", "signalId"] as const).find((name) => target.chosen[name] !== undefined);
+  if (unfit)
+    throw new UsageError(`the schedule '${id}' cannot have the option ${unfit}, which is for a single start: leave it out`);
+  if (id === `${target.queue}/${target.name}`) {
+    throw new UsageError(`the id '${id}' is reserved for the schedule that the function declares: choose another one`);
+  }
+  checkCron(when, id);
+  const schedule = { spec: specOf(when), action: { startWorkflow } };
+  for (let count = 1; ; count++) {
+    try {
+      const known = await describe(client, target, id).catch(unlessMissing);
+      if (known) await replaceSchedule(client, id, known, schedule);
+      else await client.ask("CreateSchedule", { scheduleId: id, schedule, requestId: randomUUID() });
+      return new Scheduled(target, id, client);
+    } catch (error) {
+      const isRace = ["ALREADY_EXISTS", "NOT_FOUND", "FAILED_PRECONDITION"].includes(codeOf(error));
+      if (!isRace || count === REPLACEMENT_COUNT_MAX) new Write("the change of", id, REPEAT, "schedule").fail(error);
+    }
+    await sleep(Math.random() * count * BACKOFF_MILLISECONDS);
+  }
+}
+
+export class Scheduled implements ScheduleHandle {
+  readonly #target: Target;
+  readonly #creator?: Client;
+
+  constructor(
+    target: Target,
+    readonly id: string,
+    creator?: Client,
+  ) {
+    this.#target = target;
+    this.#creator = creator;
+  }
+
+  pause(): Promise<void> {
+    return this.patch("the pause of", { pause: "paused by the application" }, REPEAT);
+  }
+
+  resume(): Promise<void> {
+    return this.patch("the resumption of", { unpause: "resumed by the application" }, REPEAT);
+  }
+
+  trigger(): Promise<void> {
+    const remedy = "A second call could start a second run, so first check 'raftoral schedule describe'";
+    return this.patch("the trigger of", { triggerImmediately: { overlapPolicy: api.ScheduleOverlapPolicy.BUFFER_ALL } }, remedy);
+  }
+
+  async delete(): Promise<void> {
+    const client = await this.checkedClient().catch(unlessMissing);
+    const write = new Write("the deletion of", this.id, REPEAT, "schedule");
+    await client?.ask("DeleteSchedule", { scheduleId: this.id }).catch(unlessMissing).catch(write.fail);
+  }
+
+  private async checkedClient(): Promise<Client> {
+    const client = this.#target.app.connected(this.#creator);
+    await describe(client, this.#target, this.id);
+    return client;
+  }
+
+  private async patch(what: string, patch: Init<api.SchedulePatch>, remedy: string): Promise<void> {
+    const client = await this.checkedClient();
+    const write = new Write(what, this.id, remedy, "schedule");
+    await client.ask("PatchSchedule", { scheduleId: this.id, patch, requestId: randomUUID() }).catch(write.fail);
   }
 }

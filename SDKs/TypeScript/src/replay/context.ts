@@ -12,13 +12,14 @@ import { checkNames } from "../wire/settings";
 import { put, sizeOf } from "../wire/values";
 import { command } from "./commands";
 import type { Startable } from "./host";
-import { digest, uuid5 } from "./ids";
+import { digest, storable, uuid5 } from "./ids";
+import { attached } from "./isolation";
 import { Batches } from "./maps/batches";
 import { planMap } from "./maps/plan";
 import { isCallable, PlannedCall, Read } from "./objects/calls";
 import type { Holder } from "./objects/holder";
 import { type Branch, Operation } from "./operation";
-import { Activity, CancelRequest, Child, checkOptions, checkStep, delayOf, isWithinSaga, Step, Wait } from "./operations";
+import { Activity, CANCEL_PREFIX, Child, checkOptions, checkStep, delayOf, isWithinSaga, Step, Wait } from "./operations";
 import { checkTakesContext, innermost, ownerOf } from "./ownership";
 import { showProgress } from "./progress";
 import { race } from "./races";
@@ -29,7 +30,6 @@ import { type ContextOf, cleanUp } from "./scopes";
 import type { DrawKind } from "./seen";
 import { scopes } from "./state";
 import type { Handler } from "./updates";
-import { attached } from "./variables";
 
 const TIMEOUT_REMEDY =
   "the run has a timeout, at which this server would skip the compensations of its saga: upgrade the server, or start the run " +
@@ -231,7 +231,9 @@ class RunContext implements Context {
   cancel(id: string): Promise<void> {
     if (typeof id !== "string" || !id || id === this.id)
       this.#run.refuse(`ctx.cancel needs the id of another run, and has got '${id}': to end this one, return or throw Failed`);
-    return new CancelRequest(this.#run, id).promise;
+    const control = storable(this.#run.nextId(CANCEL_PREFIX + id));
+    return new Operation(this.#run, control, command("requestCancelExternalWorkflowExecution", { workflowId: id, control }))
+      .promise;
   }
 
   race(racers: readonly Racer[]): Promise<never> {

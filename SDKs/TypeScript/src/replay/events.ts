@@ -12,7 +12,7 @@ import { recordedId } from "./ids";
 import { batchFunction } from "./maps/batch";
 import { CALL_REMEDY } from "./objects/calls";
 import type { Operation } from "./operation";
-import { type Activity, CancelRequest, type Child, labelOf, Step, type Wait } from "./operations";
+import { type Activity, CANCEL_PREFIX, type Child, labelOf, Step, type Wait } from "./operations";
 import { inheritProgress } from "./progress";
 import type { Run } from "./run";
 import { mismatch } from "./verdict";
@@ -180,7 +180,7 @@ const HANDLERS: Handlers = {
   },
 
   requestCancelExternalWorkflowExecutionInitiated(run, { control }, id) {
-    if (control.startsWith(CancelRequest.PREFIX)) match(run, control, id);
+    if (control.startsWith(CANCEL_PREFIX)) match(run, control, id);
     else withdrawn(run, run.open.get(control), id);
   },
   externalWorkflowExecutionCancelRequested: (run, event) => ended(run, event.initiatedEventId)?.end(),

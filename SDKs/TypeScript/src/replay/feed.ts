@@ -71,7 +71,7 @@ function lookAhead(run: Run, events: HistoryEvent[]): void {
   }
 }
 
-/** The first feed of a run takes the whole history. Later ones skip what the run has read. */
+/** The first feed of a run takes the whole history, and later ones skip what it has read. A copy of a run needs no pause. */
 export class Feed {
   /** A workflow task has decided on all events before its completion. */
   private readonly decidedId: number = 0;
@@ -81,7 +81,7 @@ export class Feed {
   constructor(
     readonly run: Run,
     private readonly events: HistoryEvent[],
-    private pauseCount = PAUSE_COUNT_MAX,
+    private pauseCount = run.isCopy ? 0 : PAUSE_COUNT_MAX,
   ) {
     for (const event of events) if (event.eventType === WORKFLOW_TASK_COMPLETED) this.decidedId = event.eventId;
     if (this.decidedId) run.hasRecordedRules = true;
@@ -128,9 +128,4 @@ export class Feed {
     run.awaitsVerdict = false;
     return true;
   }
-}
-
-/** For a replay that decides nothing, and so needs no pause. */
-export async function feed(run: Run, events: HistoryEvent[]): Promise<void> {
-  await new Feed(run, events, 0).advance();
 }

@@ -1,7 +1,27 @@
 // Functions use native promises. Each executes in a macrotask of its own, so whatever happens then is its doing.
 
+import { AsyncResource } from "node:async_hooks";
 import { blocked, collectRejections, type Rejections, reportsLate, watchMacrotasks } from "./runtime";
-import { Variables } from "./variables";
+
+function inNewResource<T>(work: () => T): T {
+  return new AsyncResource("raftoral").runInAsyncScope(work);
+}
+
+/** The stores of all `AsyncLocalStorage` objects when it was made. A step sees its function's, and that those around `serve`. */
+export class Variables {
+  private readonly resource = new AsyncResource("raftoral");
+
+  /** Each call has a resource of its own, because `enterWith` changes the current one. */
+  enter<T>(work: () => T): T {
+    return this.resource.runInAsyncScope(inNewResource<T>, undefined, work);
+  }
+}
+
+/** Gives each call of a handler the stores of the code that has registered it. */
+export function attached<A extends unknown[], R>(handler: (...args: A) => R): (...args: A) => R {
+  const variables = new Variables();
+  return (...args) => variables.enter(() => handler(...args));
+}
 
 const waiting: (() => void)[] = [];
 const ended: (() => void)[] = [];

@@ -4,7 +4,6 @@ import { Cancelled, ignore } from "../errors";
 import type { Schema } from "../options";
 import type { Init } from "../wire/protobuf";
 import type { Command, Payloads } from "../wire/schema";
-import type { Cancellation } from "./cancellations";
 import type { ResultKind } from "./room";
 import { findsRejections } from "./runtime";
 
@@ -72,6 +71,53 @@ export class Branch {
 
   contains(other: Branch | undefined): boolean {
     return other !== undefined && (other === this || this.contains(other.parent));
+  }
+}
+
+/**
+ * One request to cancel the operations of a run or of a scope. The function itself is the block `undefined`.
+ * A cancelled call of an object may succeed all the same. Its `await` then returns, and the next wait of its block gets the
+ * cancellation, unless that block has got it already and may be cleaning up.
+ */
+export class Cancellation {
+  /** The moments in which code has got a result instead of `Cancelled`. */
+  readonly spared = new Set<number>();
+  private readonly told = new Set<Branch | undefined>();
+
+  constructor(
+    private readonly since: number,
+    private readonly scope?: Branch,
+  ) {}
+
+  /** Whether it has arrived after the code of that moment. */
+  follows(moment: number): boolean {
+    return this.since >= moment;
+  }
+
+  covers(block: Branch | undefined): boolean {
+    if (!this.scope) return !block?.isShielded;
+    return block !== undefined && (block === this.scope || this.covers(block.parent));
+  }
+
+  /** Says that code in this block gets `Cancelled`, which may reach the blocks around it. */
+  tell(block: Branch | undefined): void {
+    this.told.add(block);
+    if (block) this.tell(block.parent);
+  }
+
+  /** Says that a race has kept the `Cancelled` of its losers from this block. */
+  withhold(block: Branch | undefined): void {
+    this.told.delete(block);
+    if (block) this.withhold(block.parent);
+  }
+
+  /** Whether the code of this moment has yet to get it. A block that began after the request counts as the one around it. */
+  isOwedTo(block: Branch | undefined, moment: number): boolean {
+    if (!this.covers(block)) return false;
+    if (!this.told.size) return true;
+    let older = block;
+    while (older && !this.follows(older.moment)) older = older.parent;
+    return this.spared.has(moment) && !this.told.has(older);
   }
 }
 

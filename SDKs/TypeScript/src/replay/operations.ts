@@ -10,19 +10,20 @@ import type { Init } from "../wire/protobuf";
 import { type Command, CommandType, type Header, ParentClosePolicy, type Payload, type Payloads } from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { bytesOf, labelled, put, sizeOf } from "../wire/values";
-import type { Cancellation } from "./cancellations";
 import { command } from "./commands";
 import { recordedId, type StepIdentity, storable } from "./ids";
+import { Variables } from "./isolation";
 import type { Start } from "./maps/messages";
-import { type Branch, Operation } from "./operation";
+import { type Branch, type Cancellation, Operation } from "./operation";
 import { type Policy, policyOf } from "./policies";
 import type { RunState } from "./state";
-import { Variables } from "./variables";
 
 const ACTIVITY_OPTIONS = ["attempts", "timeout", "backoff", "backoffMax", "lease", "queue", "onMaxAttempts", "schema"];
 const STEP_OPTIONS = ["id", ...ACTIVITY_OPTIONS];
 const TICKET = labelled(TICKET_ENCODING);
 const TICKET_PREFIX = randomBytes(6).toString("base64");
+/** Begins the id of `ctx.cancel`, which names the other run. So changed code cannot take it for a request to a third. */
+export const CANCEL_PREFIX = "cancel ";
 let ticketCount = 0;
 
 export function checkChoice(onMaxAttempts: unknown): void {
@@ -215,16 +216,6 @@ export class Child extends Operation {
       control: this.id,
       childWorkflowOnly: true,
     });
-  }
-}
-
-/** Its id names the other run, so changed code cannot take it for a request to a third. */
-export class CancelRequest extends Operation {
-  static readonly PREFIX = "cancel ";
-
-  constructor(run: RunState, workflowId: string) {
-    const control = storable(run.nextId(CancelRequest.PREFIX + workflowId));
-    super(run, control, command("requestCancelExternalWorkflowExecution", { workflowId, control }));
   }
 }
 

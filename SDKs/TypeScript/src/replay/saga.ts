@@ -3,12 +3,12 @@
 import { Failed, ignore, intended } from "../errors";
 import type { Schema, StepOptions } from "../options";
 import type { Attempt, StepBody, Undo } from "../types";
+import { Variables } from "./isolation";
 import type { Branch, Operation } from "./operation";
 import { checkStep, Step } from "./operations";
 import { refuseOuterContext } from "./ownership";
 import { Scope } from "./scopes";
 import type { RunState } from "./state";
-import { Variables } from "./variables";
 
 interface Compensation {
   serial: number;

@@ -2,9 +2,8 @@
 
 import { ignore, UsageError } from "../errors";
 import type { Format } from "../wire/formats";
-import { Cancellation } from "./cancellations";
 import { isIsolated, isolated } from "./isolation";
-import type { Branch, Operation } from "./operation";
+import { type Branch, Cancellation, type Operation } from "./operation";
 import { absorbRejections, blocked, releaseRejections, takeTicks } from "./runtime";
 
 // Waits that end between two events. A function that has more is in a busy loop.

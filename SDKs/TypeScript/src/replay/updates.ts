@@ -5,10 +5,10 @@ import { ending, failureOf } from "../wire/failures";
 import { decode, encode, type Init } from "../wire/protobuf";
 import type * as api from "../wire/schema";
 import { command } from "./commands";
+import { attached } from "./isolation";
 import type { Branch } from "./operation";
 import { Scope } from "./scopes";
 import { type RunState, scopes } from "./state";
-import { attached } from "./variables";
 
 export type Handler = (...args: unknown[]) => unknown;
 

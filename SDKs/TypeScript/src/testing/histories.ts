@@ -3,7 +3,7 @@
 import type { App } from "../app";
 import { UsageError } from "../errors";
 import type { Codec, Store } from "../options";
-import { feed } from "../replay/feed";
+import { Feed } from "../replay/feed";
 import { isolated } from "../replay/isolation";
 import { Run } from "../replay/run";
 import { isOwnEnd, mismatch } from "../replay/verdict";
@@ -14,8 +14,7 @@ import { type Field, type Fields, Kind, Shape, type Type, typeOf } from "../wire
 import { ContinueAsNewInitiator, EventType, type History } from "../wire/schema";
 import { readText } from "../wire/settings";
 import { openStore } from "../wire/stores";
-import { survey } from "../wire/survey";
-import { Transfers } from "../wire/transfers";
+import { survey, Transfers } from "../wire/transfers";
 
 /** Of enums, times and durations, a replay needs only these three. */
 function readValue({ name, kind, type }: Field, value: unknown): unknown {
@@ -54,7 +53,7 @@ async function check(app: App, { events }: History): Promise<void> {
     true,
   );
   try {
-    await feed(run, events);
+    await new Feed(run, events).advance();
     if (!run.closingCommand() && isOwnEnd(events[events.length - 1])) throw mismatch(run, events.length, "the end");
   } catch (cause) {
     throw new UsageError(`the run '${run.workflowId}' does not replay: ${cause}`, { cause });

@@ -46,11 +46,6 @@ export interface CallOptions {
   onTry?: (now: number) => void;
 }
 
-/** A proxy or the server refuses the request for its size, so no retry helps. */
-export class TooLarge extends CallError {
-  override name = "CallError";
-}
-
 /** The errors of calls of which a try may have reached a node that has not refused it. */
 export const errorsInDoubt = new WeakSet<CallError>();
 
@@ -72,28 +67,25 @@ const SERVICES = Object.entries({
 const REFERENCE_MARK = Buffer.from(REFERENCE_ENCODING);
 
 /** What all calls of a method share. */
-class Method {
-  private static readonly all = new Map<MethodName, Method>();
-  private readonly service = SERVICES.find(([, names]) => names.includes(this.name))?.[0];
-  private readonly call = this.name === "Sleep" ? "UnlockTimeSkippingWithSleep" : this.name;
-  readonly path = `/${this.service ?? "temporal.api.workflowservice.v1.WorkflowService"}/${this.call}`;
-  readonly answer: keyof Messages = `${this.name}Response`;
-  readonly isPaced = !UNPACED_METHODS.includes(this.name);
-  readonly bringsTasks = TASK_METHODS.has(this.name);
+const methods = new Map<MethodName, ReturnType<typeof methodOf>>();
 
-  private constructor(private readonly name: MethodName) {
-    Method.all.set(name, this);
-  }
-
-  static named(name: MethodName): Method {
-    return Method.all.get(name) ?? new Method(name);
-  }
+function methodOf(name: MethodName): { path: string; answer: keyof Messages; isPaced: boolean; bringsTasks: boolean } {
+  const [service = "temporal.api.workflowservice.v1.WorkflowService"] = SERVICES.find(([, names]) => names.includes(name)) ?? [];
+  const path = `/${service}/${name === "Sleep" ? "UnlockTimeSkippingWithSleep" : name}`;
+  const method = {
+    path,
+    answer: `${name}Response`,
+    isPaced: !UNPACED_METHODS.includes(name),
+    bringsTasks: TASK_METHODS.has(name),
+  } as const;
+  methods.set(name, method);
+  return method;
 }
 
 /** Each attempt sends the same bytes, and so the same request id. */
 class Call {
   place: Place | undefined = undefined;
-  private readonly method = Method.named(this.name);
+  private readonly method = methods.get(this.name) ?? methodOf(this.name);
   private link?: Link;
   private stream?: Stream;
   private pause = 10;
@@ -171,7 +163,7 @@ class Call {
       this.channel.renewToken().then(() => this.attempt());
     } else if (isTooLarge) {
       const problem = `${this.name}: a request of ${this.data.length} bytes is too large (${text})`;
-      this.cancel(new TooLarge("OUT_OF_RANGE", `${problem}: raise the limit of your proxy, or store large values elsewhere`));
+      this.cancel(new CallError("OUT_OF_RANGE", `${problem}: raise the limit of your proxy, or store large values elsewhere`));
     } else if (this.options.isWait && now - this.began >= HELD_MILLISECONDS_MIN && (isPassing || code === "UNKNOWN")) {
       this.cancel(new CallError("DEADLINE_EXCEEDED", `${this.name}: ${text}`));
     } else if (isPassing && now < this.until) {

@@ -2,13 +2,13 @@
 // A run keeps the rules with which it began. No other file asks for the number of a format.
 
 import { FORMAT_HEADER_PREFIX, SDK_PREFIX } from "./names";
-import { put } from "./values";
+import type { Payload } from "./schema";
 
 export const NEWEST_FORMAT = 3;
 /** Keeps a run only from workers that cannot read references. It suits starts that must outlast a rollback, as those of schedules. */
 export const REFERENCES_HEADER = `${FORMAT_HEADER_PREFIX}2`;
 /** Keep a new run from the workers of older SDKs. By the second, release 0.6 knows that it may send large values to the run. */
-export const FORMAT_HEADERS = { [FORMAT_HEADER_PREFIX + NEWEST_FORMAT]: put(undefined), [REFERENCES_HEADER]: put(undefined) };
+export const FORMAT_HEADERS = { [FORMAT_HEADER_PREFIX + NEWEST_FORMAT]: {} as Payload, [REFERENCES_HEADER]: {} as Payload };
 /** The server gives the tasks of a run only to workers whose key ends with its history format, or a newer one. */
 export const WORKER_KEY_SUFFIX = `/${SDK_PREFIX}${NEWEST_FORMAT}`;
 const STRICT_FLAG = 1_000;

@@ -29,7 +29,8 @@ export function traceHeader(api: Tracing): Header {
   return { fields: { [TRACE_HEADER]: put(carrier) } };
 }
 
-export function traced(api: Tracing, header: Header, attempt: Attempt, next: () => Promise<unknown>): Promise<unknown> {
+/** A tracer that throws fails the attempt. */
+export async function traced(api: Tracing, header: Header, attempt: Attempt, next: () => Promise<unknown>): Promise<unknown> {
   const payload = header.fields[TRACE_HEADER];
   const parent = api.propagation.extract(api.ROOT_CONTEXT, payload && encodingOf(payload) === "json/plain" ? take(payload) : {});
   const attributes = { "raftoral.workflow_id": attempt.workflowId, "raftoral.attempt": attempt.number };

@@ -15,7 +15,7 @@ import {
   type Reference,
   referenceIn,
 } from "./references";
-import type { Messages, Payload } from "./schema";
+import { EventType, type HistoryEvent, type Messages, type Payload } from "./schema";
 import { checkSize, sizeOf } from "./values";
 
 // The transfers of one connection. Further ones wait.
@@ -54,7 +54,7 @@ export interface Effort {
 }
 
 /** The references in some messages. */
-export class Found {
+class Found {
   readonly repacks: (() => void)[] = [];
   readonly places: { payload: Payload; reference: Reference; key: string }[] = [];
   byteCount = 0;
@@ -67,6 +67,26 @@ export class Found {
     }
     return this;
   }
+}
+
+// With more bytes in the store, a run is advised to continue as new. Replays depend on this number, so it must not change.
+const LONG_BYTE_COUNT = 256 << 20;
+
+/** Finds the large values that a replay needs. It adds the advice to the events, because the server sees only the size of the references. */
+export function survey(events: HistoryEvent[], earlierByteCount = 0): Found {
+  const found = new Found();
+  for (const event of events) {
+    if (event.eventType === EventType.WORKFLOW_EXECUTION_STARTED) {
+      // No function reads the outcome of a schedule's former run, whose objects may be gone.
+      const { input, header } = event.workflowExecutionStartedEventAttributes;
+      found.add("Payloads", input).add("Header", header);
+    } else if (event.eventType !== EventType.WORKFLOW_TASK_STARTED) {
+      found.add("HistoryEvent", event);
+    } else if (earlierByteCount + found.byteCount > LONG_BYTE_COUNT) {
+      event.workflowTaskStartedEventAttributes.suggestContinueAsNew = true;
+    }
+  }
+  return found;
 }
 
 export class Transfers {

@@ -103,20 +103,13 @@ export class Execution {
   private beginBody(step: Step): void {
     this.began = performance.now();
     step.run.holder?.beginReading();
-    step
-      .enter(() => this.callBody(step))
-      .then(
-        (value) => this.bodyEnded(step, "return", value),
-        (error) => this.bodyEnded(step, "throw", error),
-      );
-  }
-
-  private callBody(step: Step): Promise<unknown> {
     const { tracing } = this.worker.client.settings;
     const attempt = new StepAttempt(this, step);
-    if (!tracing) return this.call(step, attempt);
-    // A tracer that throws fails the attempt.
-    return new Promise((resolve) => resolve(traced(tracing, this.task.header, attempt, () => this.call(step, attempt))));
+    const call = (): Promise<unknown> => this.call(step, attempt);
+    step.enter(tracing ? () => traced(tracing, this.task.header, attempt, call) : call).then(
+      (value) => this.bodyEnded(step, "return", value),
+      (error) => this.bodyEnded(step, "throw", error),
+    );
   }
 
   /** Calls the middleware from this index on, and then the body. */

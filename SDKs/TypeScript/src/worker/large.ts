@@ -10,8 +10,7 @@ import { payloadsOf } from "../wire/codec";
 import { decode, encode } from "../wire/protobuf";
 import { offloadReadable } from "../wire/readers";
 import type { HistoryEvent, Messages, PollWorkflowTaskQueueResponse, WorkflowExecution } from "../wire/schema";
-import { survey } from "../wire/survey";
-import { Transferred } from "../wire/transfers";
+import { survey, Transferred } from "../wire/transfers";
 import { checkSize, sizeOf } from "../wire/values";
 import type { Entry } from "./cache";
 

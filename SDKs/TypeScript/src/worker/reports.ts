@@ -102,8 +102,8 @@ function shortened(failure: Init<Failure>, error: unknown): Outcome {
 class Overdue extends UsageError {}
 
 /** A run of format 1 keeps the cluster's limit, and has no references. */
-function hasStore({ client }: Lease, step?: Step): boolean {
-  return client.settings.store !== undefined && step?.run.rules.hasReferences === true;
+function hasStore(step?: Step): boolean {
+  return Boolean(step?.run.hasStore && step.run.rules.hasReferences);
 }
 
 /** Outlasts any outage of the store, while heartbeats keep the attempt. */
@@ -120,7 +120,7 @@ async function sealed(lease: Lease, name: ReportName, data: Buffer, step?: Step)
   const { client } = lease;
   for (let count = 0; ; count++) {
     try {
-      if (hasStore(lease, step)) data = await upload(lease, name, data);
+      if (hasStore(step)) data = await upload(lease, name, data);
       // A codec that fails may have changed its arguments.
       return await client.seal(name, Buffer.from(data), true);
     } catch (error) {
@@ -134,7 +134,7 @@ async function sealed(lease: Lease, name: ReportName, data: Buffer, step?: Step)
 function admit(lease: Lease, step: Step, result: Payloads, byteCount: number): unknown {
   const { client } = lease;
   try {
-    if (!client.settings.codec && !hasStore(lease, step)) checkSize(sizeOf(result), "the result", client.limits.payloadBytes);
+    if (!client.settings.codec && !hasStore(step)) checkSize(sizeOf(result), "the result", client.limits.payloadBytes);
   } catch (error) {
     return error;
   }

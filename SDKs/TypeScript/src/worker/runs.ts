@@ -1,11 +1,10 @@
 // Finds the run for a workflow task, a query or an attempt: in the cache, or by a replay.
 
 import { ignore, UsageError } from "../errors";
-import { feed } from "../replay/feed";
-import { isolated } from "../replay/isolation";
+import { Feed } from "../replay/feed";
+import { isolated, Variables } from "../replay/isolation";
 import { Step, ticketOf } from "../replay/operations";
 import { Run } from "../replay/run";
-import { Variables } from "../replay/variables";
 import { duration } from "../wire/durations";
 import { decode, encode, has } from "../wire/protobuf";
 import * as api from "../wire/schema";
@@ -120,7 +119,7 @@ export class Runs {
     try {
       const events = await this.worker.client.history({ execution: { workflowId, runId } });
       const largeByteCount = await this.large.load(workflowId, events);
-      await isolated(() => feed(run, events), this.variables);
+      await isolated(() => new Feed(run, events).advance(), this.variables);
       const entry = { run, byteCount: run.room.byteCount, largeByteCount, startedId: 0, commandByteCount: 0 };
       if (!runId) this.cache.put(`copy ${workflowId}`, entry);
     } catch (error) {

@@ -192,15 +192,11 @@ export class Turn {
     return true;
   }
 
-  private rate(point: Point): void {
-    if (this.entry.run.needsRealTask) point.bar();
-    else if (this.isQuick && this.decisions.canJoinResult()) point.pass();
-    else point.miss();
-  }
-
   private accept(answer: api.RespondWorkflowTaskCompletedResponse, sent: number): void {
     this.runs.large.kept.delete(this.entry.run.workflowId);
-    if (this.point) this.rate(this.point);
+    if (this.entry.run.needsRealTask) this.point?.bar();
+    else if (this.point && this.isQuick && this.decisions.canJoinResult()) this.point.pass();
+    else this.point?.miss();
     if (answer.workflowTask.taskToken.length) this.next ??= { task: answer.workflowTask, sent };
     this.decisions.accept(answer.activityTasks, sent, answer.resetHistoryEventId || undefined);
   }

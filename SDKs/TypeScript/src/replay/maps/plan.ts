@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { Mismatch } from "../../errors";
-import { keyAttribute } from "../../wire/flow-keys";
+import { keyAttribute } from "../../wire/attributes";
 import { encode } from "../../wire/protobuf";
 import { LENIENT } from "../../wire/rules";
 import { checkNames } from "../../wire/settings";

@@ -47,15 +47,17 @@ export class Pause {
 
   async complete(result: api.Payloads): Promise<void> {
     const { client } = this;
+    const execution = { workflowId: this.names.workflowId, runId: this.names.runUuid };
     const payloads = result.payloads.map((one) => (encodingOf(one) === "json/plain" ? one : withNotes(one, { answer: true })));
     // A `StepResult` is no payload to the codec, so the value passes that within another request.
     const carrier = "SignalWorkflowExecution";
-    const data = await client.seal(carrier, client.encode(carrier, { input: { payloads } }));
+    const data = await client.seal(carrier, client.encode(carrier, { workflowExecution: execution, input: { payloads } }));
     try {
       await this.send("complete", decode(`${carrier}Request`, data).input.payloads[0]);
     } catch (error) {
       // The server knows a repetition by its bytes, which differ each time with a store, or a codec that encrypts.
-      if (codeOf(error) !== "NOT_FOUND" || !isDeepStrictEqual(await this.storedValues(), LENIENT.unpackAll(result))) throw error;
+      if (codeOf(error) !== "NOT_FOUND" || !isDeepStrictEqual(await this.storedValues(execution), LENIENT.unpackAll(result)))
+        throw error;
     }
   }
 
@@ -64,11 +66,10 @@ export class Pause {
     await this.client.ask("AnswerStep", { ...this.names, answer, result }).catch(write.fail);
   }
 
-  private async storedValues(): Promise<unknown[]> {
-    const { workflowId, runUuid: runId, activityId } = this.names;
+  private async storedValues(execution: api.WorkflowExecution): Promise<unknown[]> {
     let scheduledId: number | undefined;
-    for await (const event of this.client.channel.storedEvents({ workflowId, runId })) {
-      if (event.activityTaskScheduledEventAttributes.activityId === activityId) scheduledId = event.eventId;
+    for await (const event of this.client.channel.storedEvents(execution)) {
+      if (event.activityTaskScheduledEventAttributes.activityId === this.names.activityId) scheduledId = event.eventId;
       const { scheduledEventId, result } = event.activityTaskCompletedEventAttributes;
       if (scheduledEventId === scheduledId) return LENIENT.unpackAll(await this.client.decoded(result));
     }

@@ -13,11 +13,6 @@ export const FORMAT_HEADERS = { [FORMAT_HEADER_PREFIX + NEWEST_FORMAT]: {} as Pa
 export const WORKER_KEY_SUFFIX = `/${SDK_PREFIX}${NEWEST_FORMAT}`;
 const STRICT_FLAG = 1_000;
 
-/** Whether the headers of a start keep its run from workers that cannot read references. */
-export function hasFormatHeader(fields: object): boolean {
-  return Object.keys(fields).some((name) => name.startsWith(FORMAT_HEADER_PREFIX));
-}
-
 export class Format {
   constructor(
     private readonly number: 1 | 2 | 3,

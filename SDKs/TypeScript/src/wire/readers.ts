@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { CallError, UsageError } from "../errors";
 import { type Channel, failBefore } from "./channel";
 import { payloadsOf } from "./codec";
-import { hasFormatHeader, REFERENCES_HEADER } from "./formats";
+import { REFERENCES_HEADER } from "./formats";
 import { SDK_PREFIX } from "./names";
 import { encode, has } from "./protobuf";
 import * as api from "./schema";
@@ -52,7 +52,7 @@ function deliveries(name: keyof api.Messages, message: unknown, parent?: api.Wor
 async function byHistory(channel: Channel, execution: api.WorkflowExecution): Promise<Reader> {
   for await (const event of channel.storedEvents(execution, FIRST_EVENT_COUNT)) {
     const { header, input } = event.workflowExecutionStartedEventAttributes;
-    if (hasFormatHeader(header.fields) || [...payloadsOf("Payloads", input, [], "references")].length) return "able";
+    if (header.fields[REFERENCES_HEADER] || [...payloadsOf("Payloads", input, [], "references")].length) return "able";
     if (event.eventType !== api.EventType.WORKFLOW_TASK_COMPLETED) continue;
     return event.workflowTaskCompletedEventAttributes.sdkMetadata.sdkName.startsWith(SDK_PREFIX) ? "able" : "unable";
   }

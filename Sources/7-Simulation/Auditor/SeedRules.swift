@@ -11,15 +11,6 @@ extension Auditor {
         return payload.map { NumberedFields($0[...]).text(PayloadField.data) }
     }
 
-    /// An event as a reset keeps it, after a worker has ignored its seed. The workers of plans all do.
-    static func withoutSeed(_ event: Temporal.HistoryEvent.Attributes?) -> Temporal.HistoryEvent.Attributes? {
-        guard case .workflowExecutionStartedEventAttributes(var start)? = event, seed(in: start.header) != nil else {
-            return event
-        }
-        start.header = start.header.setting(header: seedHeader)
-        return .workflowExecutionStartedEventAttributes(start)
-    }
-
     /// The runs are those of one namespace, from before and after all restores.
     func checkSeeds(_ evidence: Evidence) {
         let seeded = evidence.runs.filter { Self.seed(in: $0.start.header)?.isEmpty == false }

@@ -58,6 +58,19 @@ def test_the_keys_of_a_plain_start_follow_from_the_seed_in_each_language(site):
     assert site.ledger()[0]["key"] == str(uuid.uuid5(base, "pay#1"))
 
 
+def test_a_run_of_format_2_keeps_its_keys_by_position_after_a_reset_to_code_with_ids(processes, address, language):
+    with Site(processes, address, language, program="ends") as site:
+        site.command("workflow", "start", "--type", "notifies", "--task-queue", site.queue, "--id", site.queue)
+        player = site.player(run := site.client.handle(site.app.remote("notifies", queue=site.queue), site.queue))
+        player.complete(task := player.task(), sdk_metadata={"sdk_name": "raftoral-python", "lang_used_flags": [2]})
+        site.reset(run)
+        site.open_gate("bank")
+        site.worker()
+        assert result(run) == "all mailed"
+        base = uuid.UUID(task.workflow_execution.run_id)
+        assert {entry["key"] for entry in site.ledger()} == {str(uuid.uuid5(base, f"mail#{number}")) for number in (1, 2)}
+
+
 def test_the_id_of_a_call_stands_for_one_method_and_input(site):
     assert site.result("calls", ["add", 5], ["add", 5], ["add", 6], ["remove", 5]) == [5, 5, "NotStarted", "NotStarted"]
     assert [site.result("calls", request) for request in (["add", 5], ["add", 6], ["remove", 5])] == [[5], ["NotStarted"], ["NotStarted"]]

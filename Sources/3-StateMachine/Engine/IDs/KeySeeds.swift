@@ -42,21 +42,51 @@ extension ExecutionMachine {
     }
 }
 
-extension Execution {
-    /// The first format whose keys derive from the seed.
+// Before format 3, all steps have keys by position. A reset to the first task drops the event that records the format, and the next
+// worker would derive other keys from the seed and from the ids of steps. So such a reset marks the start.
+extension EventLog {
+    /// Stands in the place of the seed. The SDKs know this word.
+    private static let positionalMark = "positional"
+    /// The first format whose keys derive from seeds and ids.
     private static let seededFormat: UInt32 = 3
 
-    /// Blanks the seed in the history of a reset, if a worker of an older format has ignored it. The reset may drop the event that
-    /// records that format, and the next worker would give the steps other keys.
-    func withoutIgnoredSeed(_ kept: EventLog, _ rules: Rules) -> EventLog {
-        guard rules.seedsKeys, sdk.format < Self.seededFormat, workflowTask.previousStartedEventID > 0,
-            var event = kept.event(1), case .workflowExecutionStartedEventAttributes(var start)? = event.attributes,
-            HeaderFields(start.header)[SDKName.seedHeader]?.isEmpty == false
-        else { return kept }
-        start.header = start.header.setting(header: SDKName.seedHeader, to: nil)
+    private var firstCompletedTask: Temporal.WorkflowTaskCompletedEventAttributes? {
+        for id in 1..<nextEventID {
+            if case .workflowTaskCompletedEventAttributes(let task)? = self[id] { return task }
+        }
+        return nil
+    }
+
+    private var recordsPositionalKeys: Bool {
+        firstCompletedTask.flatMap { SDKPart.format(recordedIn: $0.sdkMetadata) }.map { $0 < Self.seededFormat }
+            ?? false
+    }
+
+    /// Whether this child or next run has keys by position, which a new start under the same `raftoral-keys` may not get.
+    package var inheritsPositionalKeys: Bool {
+        guard case .workflowExecutionStartedEventAttributes(let start)? = self[1] else { return false }
+        let header = HeaderFields(start.header)
+        return header[HeaderFields.keysName] != nil && (Self.isMarked(header) || recordsPositionalKeys)
+    }
+
+    private static func isMarked(_ header: HeaderFields) -> Bool {
+        header[SDKName.seedHeader] == "\"\(positionalMark)\""
+    }
+
+    /// The header for a retry or the next run of a cron schedule. These have new keys, so they need no mark.
+    static func withoutMark(_ header: [UInt8]) -> [UInt8] {
+        isMarked(HeaderFields(header)) ? header.setting(header: SDKName.seedHeader) : header
+    }
+
+    /// Returns these events, which a reset keeps of `whole`, with the mark if they need it.
+    func keepingKeys(of whole: EventLog, _ rules: Rules) -> EventLog {
+        guard rules.seedsKeys, whole.recordsPositionalKeys, firstCompletedTask == nil, var event = event(1),
+            case .workflowExecutionStartedEventAttributes(var start)? = event.attributes
+        else { return self }
+        start.header = start.header.setting(header: SDKName.seedHeader, to: Self.positionalMark)
         event.attributes = .workflowExecutionStartedEventAttributes(start)
         var bytes: [UInt8] = []
         EventLog.append(event, to: &bytes)
-        return EventLog(bytes + kept.slice(from: 2, through: kept.count)) ?? kept
+        return EventLog(bytes + slice(from: 2, through: count)) ?? self
     }
 }

@@ -27,7 +27,7 @@ final class ResetRun {
         resumed = change.rules.resumesSteps ? command.repair : nil
         last = newest.flatMap { $0.state.firstRunID == base.state.firstRunID ? $0 : nil } ?? base
         let kept = base.history.prefix(through: pointID - 1, blanking: Set(resumed?.blankedEventIDs ?? []))
-        history = base.withoutIgnoredSeed(kept, change.rules)
+        history = kept.keepingKeys(of: base.history, change.rules)
         let timeout = base.request.workflowExecutionTimeout.milliseconds
         var rebuild = Rebuild(
             ExecutionState(

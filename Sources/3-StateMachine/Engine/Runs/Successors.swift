@@ -101,7 +101,8 @@ struct RunChain {
             executionMilliseconds: change.now + delay,
             function: run.state.function?.successor, hasCorrectedChain: run.state.hasCorrectedChain)
         return Successor(
-            state: state, input: request.input, header: request.header, initiator: initiator, failure: failure)
+            state: state, input: request.input, header: EventLog.withoutMark(request.header), initiator: initiator,
+            failure: failure)
     }
 
     // MARK: - Ends

@@ -93,13 +93,20 @@ package struct SDKPart: RunPart {
         }
     }
 
-    /// - Parameter metadata: `temporal.api.sdk.v1.WorkflowTaskCompletedMetadata`, with `lang_used_flags` and `sdk_name` in
-    ///   fields 2 and 3. A format is the first flag, and takes one byte.
     func didCompleteTask(metadata: [UInt8], _ rules: Rules) {
         run.state.isTakenBySdk = false
-        guard !metadata.isEmpty, rules.knowsSDKFormats,
+        guard rules.knowsSDKFormats, let recorded = Self.format(recordedIn: metadata) else { return }
+        run.state.sdkFormat = max(format, recorded)
+    }
+
+    /// Nil unless one of our SDKs has completed the task, and 0 if it names no format, or format 1.
+    /// - Parameter metadata: `temporal.api.sdk.v1.WorkflowTaskCompletedMetadata`, with `lang_used_flags` and `sdk_name` in
+    ///   fields 2 and 3. A format is the first flag, and takes one byte.
+    static func format(recordedIn metadata: [UInt8]) -> UInt32? {
+        guard !metadata.isEmpty,
             metadata.withUnsafeBytes({ $0.protobufField(3)?.starts(with: SDKName.sdkPrefix.utf8) }) == true
-        else { return }
+        else { return nil }
+        var recorded: UInt32 = 0
         var fields = ProtobufFields(metadata[...])
         while let (field, value) = try? fields.next() {
             // A repeated number may be packed or not (Protocol Buffers, "Encoding", "Packed Repeated Fields").
@@ -108,8 +115,9 @@ package struct SDKPart: RunPart {
                 case .number(let number): UInt32(clamping: number)
                 case .bytes(let packed): UInt32(packed.first ?? 0)
                 }
-            if field == 2, Self.formats.contains(flag) { run.state.sdkFormat = max(format, flag) }
+            if field == 2, formats.contains(flag) { recorded = max(recorded, flag) }
         }
+        return recorded
     }
 
     func didRecord(marker name: String, _ eventID: Int64) {

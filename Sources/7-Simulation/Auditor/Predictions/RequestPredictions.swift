@@ -68,7 +68,7 @@ struct RequestPredictions {
         expect.equal("reset point", origin.eventID, reset.workflowTaskFinishEventID)
         for (copy, event) in zip(run.events, base.events).prefix(Int(origin.eventID) - 1) {
             expect.that(
-                copy.attributes == Auditor.withoutSeed(event.attributes) && copy.time == event.time,
+                copy.attributes == event.attributes && copy.time == event.time,
                 else: "has changed event \(event.eventID)")
         }
         // The client of a sample sends nothing after its reset, and resets only if all its calls were answered.

@@ -159,7 +159,7 @@ def test_17_a_renamed_step_stalls_until_a_rollback_or_repair(site, remedy):
         new.end()
         site.worker()
     else:
-        assert "Under another name it gets a new key" in site.command("workflow", "repair", run.id, "--allow-repeats", "--yes")
+        assert "If the code has renamed it" in site.command("workflow", "repair", run.id, "--allow-repeats", "--yes")
     assert result(run) == "done" and len(site.effects()) == 1 + (remedy == "repair")
 
 

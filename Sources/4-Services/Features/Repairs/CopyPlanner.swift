@@ -96,12 +96,14 @@ struct CopyPlanner {
         var (next, counts): (RunSteps?, Bool) = (own, counts)
         var undoers: [UTF8Key: String] = [:]
         var children: [UTF8Key: String] = [:]
+        var oldestIndex = run.id.index
         // A reset forgets steps, but does not undo them. It keeps their keys, so a later compensation counts for them.
         while let steps = next {
             counts = counts || steps.recordsCompensations
+            let identities = Dictionary(steps.all.map { (UTF8Key($0.key), $0.identity) }) { first, _ in first }
             for step in steps.all where step.isCompensation && step.outcome == .completed {
                 plan.add(.compensated, step)
-                undoers[UTF8Key(step.undoneKey)] = step.name
+                undoers[identities[UTF8Key(step.undoneKey)] ?? UTF8Key(step.undoneKey)] = step.name
             }
             if counts { add(steps, undoers, to: &plan) }
             for step in steps.all where !counts && step.isCall && step.outcome != .failed { plan.add(.forgotten, step) }
@@ -109,10 +111,16 @@ struct CopyPlanner {
                 if let child = step.child { children[UTF8Key(child.workflowID)] = counts ? step.name : "" }
             }
             guard let baseID = steps.baseRunID else { break }
-            next = try hasRoom ? family.run(baseID, of: id).map { try read($0) } : nil
+            let base = try hasRoom ? family.run(baseID, of: id) : nil
+            oldestIndex = base?.id.index ?? oldestIndex
+            next = try base.map { try read($0) }
             if next == nil, counts {
                 plan.add(.forgotten, RepeatedStep(kind: "unknown steps", name: "before a reset", count: 1))
             }
+        }
+        // No history shows what its run did after the backup, and no saga has compensated that.
+        if counts, oldestIndex < family.search.scope.rewoundIndex {
+            plan.add(.forgotten, RepeatedStep(kind: "any", name: "steps that a restore has lost", count: 1))
         }
         var rest = children.ordered { $0.key < $1.key }[...]
         while hasRoom, level < RepairPlanner.repairedLevelCountMax, let (child, title) = rest.popFirst() {
@@ -127,7 +135,7 @@ struct CopyPlanner {
         return own
     }
 
-    /// - Parameter undoers: the names of completed compensations, by the ids of their steps.
+    /// - Parameter undoers: the names of completed compensations, by the identities of their steps.
     private func add(_ steps: RunSteps, _ undoers: [UTF8Key: String], to plan: inout RepairPlan) {
         let compensatedKeys = Set(
             steps.all.filter { $0.isUndoingCall && $0.outcome == .completed }.compactMap {
@@ -142,7 +150,7 @@ struct CopyPlanner {
                     "The copy fails if it starts a child with a used id: \(step.key). Deploy the option reuse first. The cluster cannot see that, so it will still ask."
                 )
             }
-            if step.kind == .activity || step.kind == .step, let undoer = undoers[UTF8Key(step.key)] {
+            if step.kind == .activity || step.kind == .step, let undoer = undoers[step.identity] {
                 plan.add(.undone, RepeatedStep(kind: "step", name: "\(step.name) (by \(undoer))", count: 1))
             } else if step.kind != .cancellation, step.kind != .child || step.outcome == .completed {
                 let kind = step.kind == .activity ? "step" : step.kind == .child ? "child" : step.kind.rawValue

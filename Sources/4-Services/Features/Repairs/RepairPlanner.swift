@@ -148,6 +148,9 @@ struct RepairPlanner {
             try RestartPlanner(family: family).checkRuns(
                 upTo: newest, after: run.id.index, "A newer run", level: 0, &plan)
         }
+        if steps.isOfFunction, steps.all.contains(where: { point.drops($0) && ($0.mayHaveActed || $0.child != nil) }) {
+            plan.warnings.insert(RepairPlan.droppedStepsNotice, at: 0)
+        }
         try compare(run, steps, point, options, level: 0, &plan)
         (plan.summary, plan.eventID) = (point.summary, eventID)
         guard let notice = plan.compensationNotice else { return }
@@ -164,8 +167,12 @@ struct RepairPlanner {
         _ run: Execution, _ steps: RunSteps, _ point: RepairPoint, _ options: RepairOptions, level: Int,
         _ plan: inout RepairPlan
     ) throws -> RunDifference {
-        // A child of a function that starts again has its old keys, so its undone steps would not act.
-        for step in steps.all where point.drops(step) && step.inheritsKeys && step.outcome != .completed {
+        // A child of a function that starts again has its old keys, so its undone steps would not act. The compensations of
+        // a child that the run's timeout has cancelled count as the run's own.
+        let cancellations = steps.all.filter { point.reason == .stop && $0.kind == .cancellation && point.drops($0) }
+        let cancelledIDs = Set(cancellations.map { UTF8Key($0.name) })
+        for step in steps.all where step.inheritsKeys && step.outcome != .completed {
+            guard point.drops(step) || cancelledIDs.contains(UTF8Key(step.key)) else { continue }
             guard let child = step.child, let own = try self.plan(child: child, level: level + 1) else { continue }
             guard !family.isTooLarge || point.reason == .choice else { throw RepairObstacle(Self.excess) }
             for item in own.plan.items(.compensated) { plan.add(.compensated, item) }

@@ -68,9 +68,16 @@ struct RestartPlanner {
         while let run = open.popLast() {
             guard run.id.index > start else { continue }
             family.runCount += 1
-            let steps = RunSteps(of: try family.withHistory(run), in: family.search.scope)
+            let whole = try family.withHistory(run)
+            let steps = RunSteps(of: whole, in: family.search.scope)
             first = first ?? steps
             let acted = (steps.all + steps.paused).filter(\.mayHaveActed)
+            if let step = acted.first(where: \.isOfFunction), whole.history.inheritsPositionalKeys {
+                plan.doubt(
+                    .actsOnce,
+                    "\(title) began with an SDK before 0.7, which ignores the ids of steps. It would start again, and under a "
+                        + "newer SDK each step with an id gets a new key, so the \(step.title) may act a second time.")
+            }
             if steps.pauses, let step = acted.first(where: \.needsAnswerToRepeat) ?? acted.first {
                 let subject = step.needsAnswerToRepeat ? "single attempt of \(step.title)" : step.title
                 plan.doubt(.actsOnce, "\(title) would run again, and repeat the \(subject).")

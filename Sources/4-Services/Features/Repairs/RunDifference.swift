@@ -4,6 +4,9 @@ import RaftoralMessages
 /// How the run of a repair or a reset differs from the old one. Each step, timer and message of the history is either the same in
 /// both runs, or in the preview, and what differs is held against the `SafetyCondition`s.
 struct RunDifference {
+    private static let newKeyRisk =
+        " If the code has renamed it, or has added, changed or removed its id, it gets a new key, and acts a second time."
+
     private(set) var plan: RepairPlan
     /// The latest deadline among the timers that are due; 0 if none is.
     private(set) var dueMilliseconds: Int64 = 0
@@ -67,7 +70,7 @@ struct RunDifference {
         guard !isChosen, step.mayHaveActed || step.isUnanswered else {
             return
         }
-        let key = step.isOfFunction && step.allowsRetries ? " If the code has renamed it, it gets a new key." : ""
+        let key = step.isOfFunction && step.allowsRetries ? Self.newKeyRisk : ""
         let subject = step.needsAnswerToRepeat ? "single attempt of \(step.title)" : step.title
         doubt(.actsOnce, "The \(subject) may have acted, and would run again.\(key)")
     }
@@ -101,13 +104,18 @@ struct RunDifference {
         plan.add(.forgotten, step)
         if step.begunID < point.faultID, !isAfterFailure {
             doubt(.actsOnce, "The \(step.title) began before the fault, and would run again.")
+        } else if point.reason != .nonDeterminism, step.kind == .cancellation {
+            doubt(
+                .unhandled,
+                "The workflow has asked '\(step.name.shortened(to: 100))' to cancel, which may have undone its work since. "
+                    + "The new run cannot take that request back.")
         } else if point.reason != .nonDeterminism {
             doubt(
                 .unhandled,
                 "The \(step.title) ran after the failure, perhaps to compensate for earlier steps. It is not undone, and may run again."
             )
         } else if step.kind != .activity || step.hasEnded || step.isInDoubt || step.hadEarlierRun {
-            let rename = step.isOfFunction ? " Under another name it gets a new key, and acts a second time." : ""
+            let rename = step.isOfFunction ? Self.newKeyRisk : ""
             doubt(.actsOnce, "The \(step.title) would run again if the code still has it. It is not undone.\(rename)")
         }
     }

@@ -50,6 +50,8 @@ struct RunStep {
     var wasGivenUp = false
     /// Of a compensation: the `key` of its step. Empty: the SDK could not tell.
     var undoneKey = ""
+    /// The id that the code of a function has given to the step. Empty: it has none.
+    var givenID = ""
     /// No second run can start this child.
     var hasSingleUseID = false
     /// An operator had paused the activity when its run ended.
@@ -84,6 +86,13 @@ struct RunStep {
     }
     /// Durable functions give their steps such ids, from which the idempotency keys follow.
     var isOfFunction: Bool { kind == .activity && key.includes("#") }
+    /// Equal for two steps with one idempotency key. After a reset, a place may belong to a step with another id.
+    var identity: UTF8Key {
+        let numberByteCount = key.utf8.reversed().prefix { $0 != UInt8(ascii: "#") }.count
+        return UTF8Key(
+            givenID.isEmpty ? key : "\(String(decoding: key.utf8.dropLast(numberByteCount), as: UTF8.self))\n\(givenID)"
+        )
+    }
     var isCompensation: Bool { !undoneKey.isEmpty || isUndoingCall || isOfFunction && key.hasPrefix("undo ") }
     /// The events that a history must lack for the step to get another outcome. A child stays, and is repaired itself.
     var outcomeIDs: [Int64] { hasEnded ? [startedID, endID].compactMap { $0 } : [] }
@@ -221,9 +230,11 @@ struct RunSteps {
             change(id) {
                 $0.allowsRetries = step.retryPolicy.map { $0.maximumAttempts != 1 } ?? false
                 $0.choosesPause = choice == .pause
+                guard $0.isOfFunction else { return }
+                let ticket = (try? Temporal.Payloads(decoding: step.input))?.payloads.first
+                $0.givenID = String(decoding: ticket?.metadata[SDKName.stepIDKey] ?? [], as: UTF8.self)
                 guard $0.isCompensation else { return }
-                let undone = (try? Temporal.Payloads(decoding: step.input))?.payloads.first?.metadata["undoes"]
-                $0.undoneKey = String(decoding: undone ?? [], as: UTF8.self)
+                $0.undoneKey = String(decoding: ticket?.metadata[SDKName.undoesKey] ?? [], as: UTF8.self)
             }
         case .startChildWorkflowExecutionInitiatedEventAttributes(let step):
             add(.child, step.workflowType.name, step.workflowID, id)

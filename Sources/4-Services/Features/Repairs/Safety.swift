@@ -20,6 +20,11 @@ enum SafetyCondition: String {
 }
 
 extension RepairPlan {
+    /// The warning of a function's reset that drops steps. A refusal repeats it, because the operator consents to it, too.
+    static let droppedStepsNotice =
+        "The dropped steps stay in effect. A saga compensates them only if the new run takes them again, "
+        + "and not if it is cancelled, times out or fails before that."
+
     /// Notes what speaks against a condition.
     /// - Parameter hasConsent: the operator has asked for exactly this, so it is only a warning.
     mutating func doubt(_ condition: SafetyCondition, _ evidence: String, hasConsent: Bool = false) {
@@ -76,7 +81,8 @@ extension RepairPlan {
         if allowsRepeats {
             warnings = risks + warnings
         } else {
-            obstacle = "\(doubts) If that is harmless, allow repeats."
+            let notice = warnings.contains(Self.droppedStepsNotice) ? " \(Self.droppedStepsNotice)" : ""
+            obstacle = "\(doubts)\(notice) If that is harmless, allow repeats."
         }
     }
 }

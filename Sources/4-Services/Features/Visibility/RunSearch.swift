@@ -26,6 +26,8 @@ struct SearchScope: Sendable {
     /// The choice of the namespace.
     var pausesSteps = false
     var jumps = TimeJumps.empty
+    /// Where the log has continued after the last restore, promotion or recovery; 0: there was none.
+    var rewoundIndex: LogIndex = 0
 }
 
 extension SearchScope {
@@ -36,6 +38,7 @@ extension SearchScope {
             registered: namespace.record.searchAttributes, group: engine.group, pollers: pollers, name: namespace.name,
             range: namespace.range, owned: OwnedRows(namespace), pausesSteps: namespace.record.onMaxAttempts == .pause)
         jumps = namespace.jumps
+        rewoundIndex = engine.rewoundIndex
     }
 }
 

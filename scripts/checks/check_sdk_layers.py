@@ -15,6 +15,7 @@ from pathlib import Path
 LAYERS = {
     "errors": "errors types options stored runs",
     "wire": "wire tracing",
+    "values": "values",
     "replay": "replay",
     "client": "client",
     "worker": "worker",

@@ -23,7 +23,7 @@ from ._replay.context import Context
 from ._replay.definitions import KeyFunction, StartOptions
 from ._replay.loop import RunLoop
 from ._replay.options import check_choice
-from ._wire.attributes import Attributes
+from ._values import Attributes
 from ._wire.messages import Duration, seconds
 from ._wire.references import STORE_LEASE_SECONDS
 from ._wire.settings import ConnectOptions, Settings, check_names

@@ -9,7 +9,7 @@ from unittest import mock
 
 import raftoral
 from google.protobuf import json_format, message_factory
-from raftoral._wire import values
+from raftoral import _values as values
 from raftoral._worker.runs import Runs
 
 RUN_ID = "00000000-0000-4000-8000-000000000001"
@@ -24,7 +24,7 @@ Event, Task = message("history.v1.HistoryEvent"), message("workflowservice.v1.Po
 
 def payloads(value):
     """As the SDK writes it. 0.5.0 writes the data alone."""
-    if rules := sys.modules.get("raftoral._wire.rules"):
+    if rules := sys.modules.get("raftoral._values.rules"):
         return rules.STRICT.pack(value, type(value), "a value")
     return values.pack(value)
 

@@ -1,7 +1,7 @@
 """Stores the state of an object, and changes it under another class."""
 
 import pydantic
-from raftoral._wire.states import StateType
+from raftoral._values.states import StateType
 
 
 def model(name, /, **fields):

@@ -14,8 +14,8 @@ from uuid import UUID
 import pydantic
 import pytest
 import raftoral
-from raftoral._wire import values
-from raftoral._wire.states import StateType
+from raftoral import _values as values
+from raftoral._values.states import StateType
 from typing_extensions import TypedDict
 
 from functions.state_changes import call, model, stored

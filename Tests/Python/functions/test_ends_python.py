@@ -5,9 +5,9 @@ import contextlib
 
 import pytest
 import raftoral
+from raftoral import _values as values
+from raftoral._values.rules import FORMAT_2_STRICT, LENIENT
 from raftoral._wire import schema as pb
-from raftoral._wire import values
-from raftoral._wire.rules import FORMAT_2_STRICT, LENIENT
 from raftoral._worker.stalls import Stalls
 
 from functions.memory_history import Decider, History, decide, payloads

@@ -14,8 +14,8 @@ import pydantic
 import pytest
 from hypothesis import strategies as st
 from raftoral._errors import Unfit, Unstorable
+from raftoral._values.rules import FORMAT_1, FORMAT_2, LENIENT, STRICT, UNKNOWN
 from raftoral._wire import schema as pb
-from raftoral._wire.rules import FORMAT_1, FORMAT_2, LENIENT, STRICT, UNKNOWN
 
 from functions.generated_values import TEXTS, History, portrait, typed
 from functions.sites import IS_LONG, node_command

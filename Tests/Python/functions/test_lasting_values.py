@@ -14,9 +14,9 @@ from typing import Annotated, Any
 import pydantic
 import pytest
 from pydantic import BaseModel, PrivateAttr, create_model
+from raftoral import _values as values
 from raftoral._errors import Unfit, Unstorable, UsageError
-from raftoral._wire import values
-from raftoral._wire.rules import FORMAT_2, LENIENT, STRICT
+from raftoral._values.rules import FORMAT_2, LENIENT, STRICT
 from sqlalchemy import orm
 
 from functions.generated_values import Color, Grade, History, portrait

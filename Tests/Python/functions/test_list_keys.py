@@ -5,7 +5,7 @@ import uuid
 
 import pytest
 from raftoral import UsageError
-from raftoral._wire.attributes import conditions, pack_attributes
+from raftoral._values.attributes import conditions, pack_attributes
 
 from functions.consoles import Console, Refused
 from functions.sites import needs_raftoral

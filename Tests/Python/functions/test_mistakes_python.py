@@ -21,7 +21,7 @@ import pydantic
 import pytest
 import raftoral
 from opentelemetry.sdk.trace import TracerProvider
-from raftoral._wire import values
+from raftoral import _values as values
 from raftoral._worker import mistakes
 
 from functions.memory_history import Decider, History, decide, flags

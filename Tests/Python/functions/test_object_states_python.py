@@ -12,7 +12,7 @@ from typing import Annotated, Any
 import pydantic
 import pytest
 import raftoral
-from raftoral._wire.states import StateType
+from raftoral._values.states import StateType
 
 from functions.state_changes import call, model, stored
 

@@ -3,7 +3,7 @@
 import itertools
 
 import pytest
-from raftoral._wire.rules import FORMAT_2, LENIENT, STRICT
+from raftoral._values.rules import FORMAT_2, LENIENT, STRICT
 
 from functions.memory_history import History, decide
 

@@ -10,7 +10,7 @@ import pydantic
 import pytest
 import raftoral
 from raftoral._replay.variables import of_attempt
-from raftoral._wire.rules import FORMAT_2, LENIENT, STRICT
+from raftoral._values.rules import FORMAT_2, LENIENT, STRICT
 
 from functions.memory_history import RUN_ID, Decider, History, decide, flags, payloads
 from functions.sites import Site

@@ -6,9 +6,9 @@ from collections import namedtuple
 
 import pytest
 from pydantic import create_model
+from raftoral import _values as values
 from raftoral._errors import Unfit
-from raftoral._wire import values
-from raftoral._wire.rules import LENIENT, STRICT
+from raftoral._values.rules import LENIENT, STRICT
 from typing_extensions import TypedDict
 
 from functions import memory_history

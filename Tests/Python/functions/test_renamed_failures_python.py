@@ -4,8 +4,8 @@ import sys
 import types
 
 import pytest
-from raftoral._wire import values
-from raftoral._wire.rules import FORMAT_2, LENIENT, STRICT
+from raftoral import _values as values
+from raftoral._values.rules import FORMAT_2, LENIENT, STRICT
 
 from functions.memory_history import History, decide
 

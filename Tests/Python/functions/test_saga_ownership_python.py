@@ -6,7 +6,7 @@ import random
 
 import pytest
 from raftoral import Failed, StepFailed
-from raftoral._wire.rules import FORMAT_2, LENIENT, STRICT
+from raftoral._values.rules import FORMAT_2, LENIENT, STRICT
 
 from functions.memory_history import History, decide, payloads
 

@@ -6,13 +6,14 @@ import subprocess
 import sys
 
 import pydantic
-from raftoral._wire import values
-from raftoral._wire.rules import digest
-from raftoral._wire.sets import canonical
+from raftoral import _values as values
+from raftoral._values.rules import digest
+from raftoral._values.sets import canonical
 
 PROGRAM = """
 import dataclasses
-from raftoral._wire import rules, values
+from raftoral import _values as values
+from raftoral._values import rules
 
 @dataclasses.dataclass
 class Order:

@@ -7,7 +7,7 @@ import uuid
 import anyio
 import pytest
 import raftoral
-from raftoral._wire import values
+from raftoral import _values as values
 
 from functions.memory_history import RUN_ID, Decider, History, decide
 

@@ -12,9 +12,9 @@ import uuid
 import pydantic
 import pytest
 import raftoral
+from raftoral import _values as values
 from raftoral._replay.arguments import KEY_COUNT_MAX, digest_of
-from raftoral._wire import values
-from raftoral._wire.rules import FORMAT_1, FORMAT_2, FORMAT_2_STRICT, LENIENT
+from raftoral._values.rules import FORMAT_1, FORMAT_2, FORMAT_2_STRICT, LENIENT
 
 from functions.memory_history import RUN_ID, Decider, History, decide, payloads
 

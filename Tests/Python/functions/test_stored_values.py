@@ -17,10 +17,12 @@ import pydantic
 import pytest
 import sqlmodel
 from pydantic import BaseModel, Field, create_model
+from raftoral import _values as values
 from raftoral._errors import Unfit, Unstorable, UsageError
-from raftoral._wire import codec, names, rules, values
+from raftoral._values import rules
+from raftoral._values.rules import FORMAT_1, FORMAT_2, LENIENT, STRICT
+from raftoral._wire import codec, names
 from raftoral._wire import schema as pb
-from raftoral._wire.rules import FORMAT_1, FORMAT_2, LENIENT, STRICT
 
 from functions.generated_values import Grade, History, Row, portrait
 from functions.sites import node_command

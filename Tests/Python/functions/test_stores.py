@@ -7,7 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 import raftoral
-from raftoral._wire import transfers, values
+from raftoral import _values as values
+from raftoral._wire import transfers
 from raftoral._wire.references import OBJECT_BYTE_COUNT_MAX, Reference, new_name
 from raftoral._wire.stores import open_store
 from raftoral._worker import cache, large_values

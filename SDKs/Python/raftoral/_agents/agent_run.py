@@ -10,11 +10,11 @@ import re
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 
+from .. import _values as values
 from .._errors import Failed, StepFailed, Unstorable
 from .._replay.context import Context
 from .._replay.loop import current_task
 from .._replay.options import CallOptions, take_place
-from .._wire import values
 from .._wire.settings import check_names
 from .._worker.execution import current
 from .bodies import AgentAttempt

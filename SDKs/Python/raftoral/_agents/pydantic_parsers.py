@@ -13,7 +13,7 @@ from pydantic_ai import ModelRetry, RunContext, _output
 from pydantic_ai._utils import is_model_like
 from pydantic_ai.messages import ModelResponse
 
-from .._wire.values import Parameters
+from .._values import Parameters
 from . import readings
 from .agent_run import AgentRun, parsed
 from .readings import OUTPUT, Parser, Values

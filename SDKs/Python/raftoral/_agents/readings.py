@@ -13,12 +13,11 @@ from typing import Any, NamedTuple
 
 from pydantic_core import to_jsonable_python
 
+from .. import _values as values
 from .._errors import UsageError
+from .._values import STRICT, Rules, record_of
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.names import NOTES_KEY
-from .._wire.rules import STRICT, Rules
-from .._wire.stored.records import record_of
 from .agent_run import AgentRun, parsed
 
 # The key of the readings in the result of a model's step.

@@ -3,9 +3,9 @@
 import re
 
 from .._errors import CallError, UsageError
+from .._values import ANSWER_NOTE
 from .._wire import schema as pb
 from .._wire.names import NOTES_KEY
-from .._wire.values import ANSWER_NOTE
 from .client import Client
 from .writes import REPEAT, Write
 

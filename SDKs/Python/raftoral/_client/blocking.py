@@ -10,7 +10,7 @@ from typing import Any, Generic, ParamSpec, Protocol, Self, TypeVar
 
 from .._replay.internals import running_loop
 from .._replay.loop import IO_REMEDY, RunLoop
-from .._wire.attributes import Attributes
+from .._values import Attributes
 from .._wire.messages import Duration, seconds
 from .client import Client
 from .descriptions import RunDescription

@@ -11,14 +11,14 @@ from google.protobuf.message import Message
 from .._errors import CallError, UsageError
 from .._replay.loop import RunLoop
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.channel import PASSING_CODES, Channel
 from .._wire.link import RARE_PING_SECONDS
+from .._wire.messages import check_size
 from .._wire.pool import Method, Request, Response
-from .._wire.readers import offload_readable
 from .._wire.references import OBJECT_BYTE_COUNT_MAX
 from .._wire.settings import Settings
 from .._wire.worker_limits import WorkerLimits
+from .readers import offload_readable
 
 # The deadline of a call that waits for a run. Proxies often end silent calls after a minute.
 WAIT_SECONDS = 45
@@ -140,9 +140,9 @@ class Client:
     def check_payload(self, message: Message, what: str) -> None:
         """With a codec only the server knows the final size."""
         if self.settings.store:
-            values.check_size(message, what, OBJECT_BYTE_COUNT_MAX)
+            check_size(message, what, OBJECT_BYTE_COUNT_MAX)
         elif not self.settings.codec:
-            values.check_size(message, what, self.limits.payload_bytes)
+            check_size(message, what, self.limits.payload_bytes)
 
     async def encoded(self, request: Request) -> Request:
         """The request in the client's namespace, through the store and the codec. It leaves `request` as it is."""

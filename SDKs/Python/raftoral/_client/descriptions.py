@@ -4,8 +4,8 @@ import dataclasses
 from typing import Any, Literal
 
 from .._errors import CallError, StepFailed, ignoring
+from .._values import error_of
 from .._wire import schema as pb
-from .._wire.failures import error_of
 from .answers import pause_of
 from .client import Client
 from .lists import RunInfo, info_of

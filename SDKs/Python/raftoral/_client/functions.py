@@ -6,8 +6,8 @@ from typing import Any, Generic, ParamSpec, Protocol, TypeVar
 
 from .._errors import IdInUse, UsageError
 from .._replay.definitions import AppChoices, Definition, KeyFunction
+from .._values import signature
 from .._wire import schema as pb
-from .._wire.stored.annotations import signature
 from .client import Client
 from .limits import Limits
 from .runs import find_run

@@ -5,14 +5,13 @@ import uuid
 from collections.abc import AsyncGenerator
 from typing import Any, Generic, TypeVar, cast
 
+from .. import _values as values
 from .._errors import CallError, RunFailed, UsageError, ignoring
+from .._replay.object_ids import ID_BYTE_COUNT_MAX, check_text
+from .._values import UNKNOWN, ending, error_of
 from .._wire import schema as pb
-from .._wire import values
-from .._wire.failures import ending, error_of
 from .._wire.messages import random_uuid
 from .._wire.names import CHOSEN_ID_HEADER
-from .._wire.object_ids import ID_BYTE_COUNT_MAX, check_text
-from .._wire.rules import UNKNOWN
 from .answers import Pause
 from .client import Client
 from .descriptions import RunDescription, describe

@@ -8,11 +8,10 @@ from datetime import UTC, datetime
 from typing import Any, Literal, TypeAlias
 
 from .._errors import CallError, UsageError
+from .._values import LENIENT, Attributes, conditions, unpack_attributes
 from .._wire import schema as pb
-from .._wire.attributes import Attributes, conditions, unpack_attributes
 from .._wire.names import HAS_SUCCESSOR_ATTRIBUTE, PROGRESS_MEMO
 from .._wire.pool import Method, Request, Response
-from .._wire.rules import LENIENT
 from .client import Client
 from .functions import Target, refuse_method
 

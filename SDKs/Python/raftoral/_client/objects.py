@@ -7,12 +7,11 @@ from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypedDict, Ty
 
 from .._errors import UsageError
 from .._replay.definitions import ClassDefinition, Definition, StartOptions
+from .._replay.object_ids import NAME_BYTE_COUNT_MAX, Callee, check_text, object_id
 from .._replay.objects.context import ObjectContext
+from .._values import Attributes, StateType
 from .._wire import schema as pb
-from .._wire.attributes import Attributes
 from .._wire.messages import Duration, seconds
-from .._wire.object_ids import NAME_BYTE_COUNT_MAX, Callee, check_text, object_id
-from .._wire.states import StateType
 from .client import Client
 from .functions import AppFacts, Startable, check_body
 from .handle import Handle

@@ -4,11 +4,11 @@ import contextlib
 import json
 from typing import Any
 
+from .. import _values as values
 from .._errors import CallError, IdInUse, UsageError
+from .._replay.object_ids import Callee
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.names import FIRST_EVENT_KEY, FIRST_RUN_KEY, ID_IN_USE_REASON, NOTES_KEY
-from .._wire.object_ids import Callee
 from .client import Client
 from .functions import Target, check_owner
 from .runs import find_event, find_run

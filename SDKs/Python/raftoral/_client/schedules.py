@@ -6,9 +6,9 @@ import uuid
 from datetime import timedelta
 from typing import Any
 
+from .. import _values as values
 from .._errors import CallError, UsageError, ignoring, log
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.channel import PASSING_CODES
 from .._wire.formats import REFERENCES_HEADER
 from .._wire.messages import duration

@@ -5,14 +5,14 @@ import os
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
+from .. import _values as values
 from .._errors import CallError, UsageError
+from .._replay.object_ids import ID_BYTE_COUNT_MAX, check_text
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.codec import TRACE_HEADER
 from .._wire.formats import FORMAT_HEADERS
 from .._wire.messages import duration, random_uuid
 from .._wire.names import ID_IN_USE_REASON, METHOD_HEADER, SEED_HEADER
-from .._wire.object_ids import ID_BYTE_COUNT_MAX, check_text
 from .client import Client
 from .functions import Target, check_owner, is_own
 from .handle import Handle, chosen_id

@@ -11,9 +11,9 @@ import re
 from collections.abc import AsyncIterator
 from typing import Any, Literal
 
+from .. import _values as values
 from .._errors import CallError, UsageError
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.names import BATCH_COUNT_MARK, REWOUND_REASON, STREAM_SIGNAL
 from .client import Client
 from .runs import next_run_id, successor

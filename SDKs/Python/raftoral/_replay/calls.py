@@ -6,15 +6,15 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, ParamSpec, TypeVar, Unpack, cast, overload
 
 from .._errors import CallError, UsageError
+from .._values import digest
 from .._wire import schema as pb
 from .._wire.messages import command, duration
-from .._wire.object_ids import object_id
-from .._wire.rules import digest
 from . import results
 from .branches import await_cancellation
 from .definitions import ClassDefinition, Definition
 from .internals import running_loop
 from .loop import Future, current_task
+from .object_ids import object_id
 from .objects.calls import prepare_call
 from .operations import Activity, Child, Step, StepOptions, now
 from .options import CallOptions, checked, id_text, step_name, take_place

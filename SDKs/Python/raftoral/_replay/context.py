@@ -11,13 +11,12 @@ from random import Random
 from typing import Any, Literal, NoReturn, ParamSpec, TypeVar, cast, overload
 from uuid import UUID
 
+from .. import _values as values
 from .._errors import TimedOut
+from .._values import digest, reserved_refusal
 from .._wire import schema as pb
-from .._wire import values
-from .._wire.attributes import reserved_refusal
 from .._wire.messages import Duration, command, seconds
 from .._wire.names import PROGRESS_MEMO
-from .._wire.rules import digest
 from . import results
 from .blocks import Saga
 from .branches import await_cancellation

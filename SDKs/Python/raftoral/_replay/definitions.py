@@ -4,13 +4,11 @@ import contextvars
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, ParamSpec, Protocol, TypedDict, TypeVar
 
+from .. import _values as values
+from .._values import LENIENT, STRICT, Attributes, Key, Rules, StateType, key_attribute, key_text, pack_attributes
 from .._wire import schema as pb
-from .._wire import values
-from .._wire.attributes import Attributes, Key, key_attribute, key_text, pack_attributes
 from .._wire.messages import Duration, duration
-from .._wire.object_ids import Callee
-from .._wire.rules import LENIENT, STRICT, Rules
-from .._wire.states import StateType
+from .object_ids import Callee
 
 P = ParamSpec("P")
 R_co = TypeVar("R_co", covariant=True)

@@ -5,13 +5,12 @@ from collections.abc import Callable
 from typing import Any
 
 from .._errors import Mismatch, RunFailed, StepFailed
+from .._values import ending, error_of, recorded_rules
 from .._wire import schema as pb
-from .._wire.failures import ending, error_of
 from .._wire.names import MAP_NAME, PAUSE_SOURCE, PROGRESS_MEMO, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL
-from .._wire.object_ids import is_call_id
-from .._wire.rules import recorded_rules
 from .context import Context
 from .ids import well_formed
+from .object_ids import is_call_id
 from .objects.context import ObjectContext
 from .operations import Activity, CancelRequest, Child, Step, recorded_id
 from .order import Order

@@ -8,10 +8,10 @@ import threading
 from collections.abc import Sequence
 from typing import Any
 
+from .. import _values as values
+from .._values import LENIENT, STRICT, recorded_rules
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.names import MAP_NAME, PIN_MARKER, SEEN_MARKER, UNFIT_MARKER, WAIT_MARKER, WAKE_SIGNAL
-from .._wire.rules import LENIENT, STRICT, recorded_rules
 from .definitions import ClassDefinition
 from .events import HANDLERS, mismatch
 from .maps.batch import BATCH_FUNCTION

@@ -11,7 +11,7 @@ from types import FrameType, MethodType
 from typing import Any, Literal
 
 from .._errors import UsageError
-from .._wire.failures import is_own_file
+from .._values import is_own_file
 
 running_loop: Callable[[], Any] = asyncio._get_running_loop
 set_running_loop: Callable[[Any], None] = asyncio._set_running_loop

@@ -11,8 +11,8 @@ from datetime import UTC, datetime
 from types import FunctionType
 from typing import Any, NamedTuple
 
+from .. import _values as values
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.codec import ARGUMENTS_KEY
 from .._wire.messages import command, duration, field
 from .._wire.names import DEFAULT_ATTEMPTS, FAIL_ENTRY, OWN_TIMEOUT_ENTRY, PAUSE_ENTRY, STEP_ID_KEY, TICKET_ENCODING, UNDOES_KEY

@@ -2,8 +2,8 @@
 
 from typing import Any
 
+from .. import _values as values
 from .._errors import Mismatch
-from .._wire import values
 from .state import RunState, marker
 
 

@@ -15,10 +15,8 @@ from types import FunctionType, MemberDescriptorType, SimpleNamespace
 from typing import Any, NoReturn
 
 from .._errors import Failed, StepFailed, UsageError, log
+from .._values import STRICT, annotations, detail_room, error_of, new_failure, resolved, unwrapped
 from .._wire import schema as pb
-from .._wire.failures import detail_room, error_of, new_failure
-from .._wire.rules import STRICT
-from .._wire.stored.annotations import annotations, resolved, unwrapped
 from .operations import Step
 from .state import Operation
 

@@ -7,11 +7,11 @@ error of a result that has never fitted. A pin records that error, so each repla
 import json
 from typing import Any
 
+from .. import _values as values
 from .._errors import Unfit, UsageError
+from .._values import Rules
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.names import NOTES_KEY
-from .._wire.rules import Rules
 from .definitions import Definition
 from .state import RunState
 

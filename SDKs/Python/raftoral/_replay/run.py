@@ -8,12 +8,11 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
+from .. import _values as values
 from .._errors import UsageError, business_failure
+from .._values import failure_of, key_attribute, stored_key
 from .._wire import schema as pb
-from .._wire import values
-from .._wire.attributes import key_attribute, stored_key
 from .._wire.codec import TRACE_HEADER
-from .._wire.failures import failure_of
 from .._wire.formats import FORMAT_HEADERS, has_format_header
 from .._wire.messages import Duration, command, duration
 from .._wire.names import DELAY_HEADER, HELD_HEADER, KEYS_HEADER, SEED_HEADER, SIGNALS_HEADER

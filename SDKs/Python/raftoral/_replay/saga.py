@@ -6,8 +6,7 @@ from types import FrameType
 from typing import Any
 
 from .._errors import Failed, StepFailed, business_failure
-from .._wire.failures import ending, error_of
-from .._wire.stored.annotations import signature
+from .._values import ending, error_of, signature
 from .branches import own_branches
 from .definitions import Definition
 from .internals import running_loop

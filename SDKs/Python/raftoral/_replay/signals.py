@@ -8,9 +8,9 @@ import collections
 import dataclasses
 from typing import Any, NamedTuple
 
+from .. import _values as values
 from .._errors import Unfit, log
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.names import UNFIT_MARKER
 from .loop import Future
 from .state import RunState, changed, marker

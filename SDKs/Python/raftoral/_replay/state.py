@@ -7,12 +7,12 @@ import uuid
 from collections.abc import Callable
 from typing import Any, NoReturn, TypeVar, TypeVarTuple
 
+from .. import _values as values
 from .._errors import Mismatch
+from .._values import FORMAT_1
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.messages import command
 from .._wire.names import PIN_MARKER
-from .._wire.rules import FORMAT_1
 from .._wire.worker_limits import WorkerLimits
 from .definitions import Definition, Host
 from .loop import Future, RunLoop, Task, scopes

@@ -8,10 +8,10 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
+from .. import _values as values
 from .._errors import UsageError, business_failure
+from .._values import ending, failure_of
 from .._wire import schema as pb
-from .._wire import values
-from .._wire.failures import ending, failure_of
 from .._wire.messages import command
 from .loop import Future, Task, scopes
 from .state import RunState

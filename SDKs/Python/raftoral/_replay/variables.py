@@ -8,7 +8,7 @@ Code changes the settings of arithmetic in place, so each function and attempt g
 
 from contextvars import Context
 
-from .._wire.rules import Rules
+from .._values import Rules
 from .loop import scopes
 
 # The name of the class in each module.

@@ -5,12 +5,12 @@ import copy
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 
+from .. import _values as values
 from .._app import App
 from .._client.client import Client
 from .._errors import UsageError
 from .._replay.run import Run
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.messages import Duration, duration
 from .._wire.pool import Method, Request, Response
 from .._wire.settings import Settings

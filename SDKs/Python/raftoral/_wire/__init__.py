@@ -1,1 +1,1 @@
-"""Messages, values and connections. Nothing here knows what a function is."""
+"""Messages and connections. Nothing here knows what a function is, or what a payload holds."""

@@ -4,6 +4,9 @@ import os
 from datetime import timedelta
 from typing import Any, TypeAlias
 
+from google.protobuf.message import Message
+
+from .._errors import Unstorable
 from . import schema as pb
 
 # Seconds, or a span.
@@ -32,6 +35,11 @@ def field(number: int, data: bytes) -> bytes:
 
 def _varint(number: int) -> bytes:
     return b"%c" % number if number < 128 else b"%c%b" % (number & 127 | 128, _varint(number >> 7))
+
+
+def check_size(message: Message, what: str, byte_count_max: int) -> None:
+    if (size := message.ByteSize()) > byte_count_max:
+        raise Unstorable(f"{what} has {size} bytes, and may have {byte_count_max}: store it elsewhere, and pass its address")
 
 
 def random_uuid() -> str:

@@ -11,8 +11,8 @@ from google.protobuf.message import Message
 
 from .._errors import CallError, UsageError, log
 from . import schema as pb
-from . import values
 from .codec import Boxes, Codec, change_all, payloads_of, repack
+from .messages import check_size
 from .names import STREAM_SIGNAL
 from .references import (
     INLINE_BYTE_COUNT_MAX,
@@ -130,7 +130,7 @@ class Transfers:
             if id(payload) in kept_ids:
                 continue
             if (size := len(data)) > OBJECT_BYTE_COUNT_MAX:
-                values.check_size(payload, "a value", OBJECT_BYTE_COUNT_MAX)
+                check_size(payload, "a value", OBJECT_BYTE_COUNT_MAX)
             if size > INLINE_BYTE_COUNT_MAX or (moves_all or total > self.room) and size > _REFERENCE_BYTE_COUNT:
                 total -= size - _REFERENCE_BYTE_COUNT
                 large.append((payload, data))
@@ -143,7 +143,7 @@ class Transfers:
         if key not in uploads:
             if self.codec:
                 await change_all([encoded := pb.Payload.FromString(data)], self.codec.encode)
-                values.check_size(encoded, "an encoded value", OBJECT_BYTE_COUNT_MAX)
+                check_size(encoded, "an encoded value", OBJECT_BYTE_COUNT_MAX)
                 data = encoded.SerializeToString()
             uploads[key] = await self.retry(f"upload a value of {len(data)} bytes", len(data), patience, lambda: self.put(data))
         payload.CopyFrom(uploads[key].payload())

@@ -6,9 +6,9 @@ import contextlib
 import threading
 from collections.abc import Callable
 
+from .. import _values as values
 from .._errors import CallError, UsageError, log
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.channel import PASSING_CODES
 from .._wire.names import STREAM_SIGNAL
 from .lease import Lease

@@ -9,11 +9,11 @@ import threading
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Literal, NoReturn, Protocol
 
+from .. import _values as values
 from .._client.client import Client
 from .._errors import CallError, UsageError, log
 from .._replay.operations import Step
 from .._replay.variables import of_attempt
-from .._wire import values
 from .._wire.names import UNBEGUN_SOURCE
 from . import reports
 from .emitter import Emitter

@@ -10,9 +10,9 @@ from collections.abc import AsyncIterator, Iterable, Iterator
 from google.protobuf.message import Message
 
 from .._client.client import Client
+from .._client.readers import offload_readable
 from .._errors import UsageError, log
 from .._wire import schema as pb
-from .._wire.readers import offload_readable
 from .._wire.transfers import Transferred, survey
 
 # A replay has all values of its history in memory. Their limit is this multiple of the history's, which an operator can raise.

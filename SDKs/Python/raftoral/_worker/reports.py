@@ -5,16 +5,16 @@ import math
 from collections.abc import Callable
 from typing import Any
 
+from .. import _values as values
 from .._client.client import Client
 from .._errors import CallError, RetryLater, Unstorable, UsageError
 from .._replay import results
 from .._replay.operations import Step
 from .._replay.raised import step_failure
+from .._values import ending, new_failure
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.channel import PASSING_CODES
-from .._wire.failures import ending, new_failure
-from .._wire.messages import duration
+from .._wire.messages import check_size, duration
 from .._wire.names import BATCH_COUNT_MARK, PAUSE_SOURCE
 from .._wire.pool import Method
 from .._wire.uplink import SMALL_BYTE_COUNT_MAX
@@ -154,7 +154,7 @@ async def of_result(lease: Lease, step: Step, result: object) -> Report:
         if size > client.limits.payload_bytes or not run.room.take(size, client.limits.history_bytes):
             # An operator may have raised the limit.
             await client.learn_limits()
-            values.check_size(packed, "the result", client.limits.payload_bytes)
+            check_size(packed, "the result", client.limits.payload_bytes)
             if not run.room.take(size, client.limits.history_bytes):
                 raise UsageError(
                     f"the history has no room for {size} more bytes: raise its limit with "

@@ -6,6 +6,7 @@ import weakref
 from collections.abc import Callable, Coroutine
 from typing import Any
 
+from .. import _values as values
 from .._errors import UsageError, log
 from .._replay import internals
 from .._replay.history import feed
@@ -14,7 +15,6 @@ from .._replay.room import Room
 from .._replay.run import Run
 from .._replay.wakeups import Wakeup
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.messages import duration
 from .._wire.names import WAKE_SIGNAL
 from .cache import Cache, Entry

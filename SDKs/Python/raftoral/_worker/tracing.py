@@ -6,7 +6,7 @@ from typing import Any
 from opentelemetry import propagate, trace
 from opentelemetry.context import Context
 
-from .._wire import values
+from .. import _values as values
 from .._wire.codec import TRACE_HEADER
 from .execution import Attempt
 

@@ -4,17 +4,16 @@ import copy
 import functools
 import time
 
+from .. import _values as values
 from .._errors import CallError, Mismatch
 from .._replay.history import feed
 from .._replay.run import Run
 from .._replay.waits import STACK_QUERY, stack_trace
+from .._values import Rules, new_failure
 from .._wire import schema as pb
-from .._wire import values
 from .._wire.codec import payloads_of
-from .._wire.failures import new_failure
-from .._wire.messages import field
+from .._wire.messages import check_size, field
 from .._wire.references import REFERENCE_ENCODING
-from .._wire.rules import Rules
 from .cache import Entry
 from .decisions import COMPLETION_SECONDS, Completion, Decisions, TaskOwner, repeat_seconds
 from .map_results import lack_of_room
@@ -143,9 +142,9 @@ class WorkflowTask(Decisions):
             return completion
         # The server would fail the run for a payload that is too large.
         for payload in payloads_of(await self.worker.channel.encode(completion), []):
-            values.check_size(payload, "an encoded value", self.worker.client.limits.payload_bytes - 16)
+            check_size(payload, "an encoded value", self.worker.client.limits.payload_bytes - 16)
         for command in completion.commands if self.entry.run.has_store else ():
-            values.check_size(command, "a command", self.worker.client.limits.payload_bytes)
+            check_size(command, "a command", self.worker.client.limits.payload_bytes)
         return completion
 
     def send(self, completion: Completion | bytes, error: BaseException | None) -> None:

@@ -4,8 +4,8 @@ import uuid
 from types import SimpleNamespace
 from typing import Any
 
+from ... import _values as values
 from ..._wire import schema as pb
-from ..._wire import values
 from ..._wire.names import KEYS_HEADER, MAP_NAME
 from ..context import Context
 from ..definitions import Definition

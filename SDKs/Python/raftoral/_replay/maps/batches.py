@@ -5,9 +5,9 @@ import dataclasses
 import heapq
 from typing import Any
 
+from ... import _values as values
 from ..._errors import Reported
 from ..._wire import schema as pb
-from ..._wire import values
 from ..._wire.messages import duration
 from ..._wire.names import MAP_NAME
 from ..run import Run

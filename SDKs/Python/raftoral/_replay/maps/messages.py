@@ -9,9 +9,9 @@ from typing import Any
 
 from google.protobuf.message import DecodeError
 
+from ... import _values as values
 from ..._errors import UsageError
 from ..._wire import schema as pb
-from ..._wire import values
 
 MAP_FORMAT = 1
 # An item knows its batch by the id of its parent, also after continue-as-new.

@@ -7,12 +7,10 @@ import math
 from collections.abc import Iterable
 from typing import Any
 
+from ... import _values as values
 from ..._errors import Mismatch
-from ..._wire import values
-from ..._wire.attributes import key_attribute
+from ..._values import LENIENT, canonical, key_attribute
 from ..._wire.messages import duration
-from ..._wire.rules import LENIENT
-from ..._wire.sets import canonical
 from ..calls import child_key
 from ..definitions import Definition
 from ..run import Run

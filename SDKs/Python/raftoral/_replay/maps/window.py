@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from typing import Any
 
+from ... import _values as values
 from ..._wire import schema as pb
-from ..._wire import values
 from ..._wire.messages import command, duration
 from ..._wire.names import MAP_NAME
 from ..ids import well_formed

@@ -11,19 +11,16 @@ from collections.abc import Callable, Sequence
 from enum import Enum
 from typing import Any
 
+from ... import _values as values
 from ..._errors import RunFailed
+from ..._values import MISSING, STRICT, Record, canonical, ending, error_of, labels_of, record_of
 from ..._wire import schema as pb
-from ..._wire import sets, values
-from ..._wire.failures import ending, error_of
 from ..._wire.messages import command, duration
 from ..._wire.names import KEYS_HEADER, METHOD_HEADER, NOTES_KEY, SAGA_HEADER
-from ..._wire.object_ids import Callee
-from ..._wire.rules import STRICT
-from ..._wire.stored.labels import labels_of
-from ..._wire.stored.records import MISSING, Record, record_of
 from ..definitions import Definition
 from ..ids import well_formed
 from ..loop import Future, Task
+from ..object_ids import Callee
 from ..operations import Child
 from ..run import Run
 from ..state import changed
@@ -65,7 +62,7 @@ def _form(value: Any, data: Any) -> Any:
         items = list(map(_form, value, data))
         return sorted(items, key=_text) if isinstance(value, set | frozenset) else items
     # A serializer has chosen its structure.
-    return json.loads(sets.canonical(text := values.to_json(data), value) or text)
+    return json.loads(canonical(text := values.to_json(data), value) or text)
 
 
 def _argument(value: object, payload: pb.Payload) -> object:

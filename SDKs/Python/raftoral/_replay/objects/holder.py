@@ -3,17 +3,14 @@
 from collections.abc import Sequence
 from typing import Any
 
+from ... import _values as values
 from ..._errors import Failed, Unfit, UsageError
+from ..._values import STATE_BYTE_COUNT_MAX, STRICT, UnknownFields, admits, failure_of
 from ..._wire import schema as pb
-from ..._wire import values
-from ..._wire.failures import failure_of
 from ..._wire.messages import command
 from ..._wire.names import STATE_NAME
-from ..._wire.object_ids import key_in, object_id
-from ..._wire.rules import STRICT, admits
-from ..._wire.states import STATE_BYTE_COUNT_MAX
-from ..._wire.stored.unknown import UnknownFields
 from ..definitions import ClassDefinition, Definition
+from ..object_ids import key_in, object_id
 from ..state import RunState, marker
 
 _SERVER_IDENTITY = "history-service"

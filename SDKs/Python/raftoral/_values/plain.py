@@ -11,11 +11,9 @@ import typing
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import Any
 
-from google.protobuf.message import Message
-
 from .._errors import Unstorable, UsageError
-from . import schema as pb
-from .names import REFERENCE_ENCODING
+from .._wire import schema as pb
+from .._wire.names import REFERENCE_ENCODING
 from .stored.annotations import annotations, resolved, signature, unwrapped
 
 # Marks None or bytes that answer a paused step. Unlike those that its body returns, they must fit its type hint.
@@ -93,11 +91,6 @@ def pack(*values: object) -> pb.Payloads:
     for value in values:
         put(value, packed.payloads.add())
     return packed
-
-
-def check_size(message: Message, what: str, byte_count_max: int) -> None:
-    if (size := message.ByteSize()) > byte_count_max:
-        raise Unstorable(f"{what} has {size} bytes, and may have {byte_count_max}: store it elsewhere, and pass its address")
 
 
 @functools.lru_cache(maxsize=1_000)

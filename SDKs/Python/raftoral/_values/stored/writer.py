@@ -13,7 +13,7 @@ from datetime import datetime, time
 from enum import Enum
 from typing import Any, cast
 
-from ..values import check_secret, jsonable, to_json
+from ..plain import check_secret, jsonable, to_json
 from .hints import hint_of
 from .labels import labels_of
 from .normalizing import normalized

@@ -13,9 +13,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, TypeAlias
 
 from .._errors import UsageError
-from . import schema as pb
-from . import values
-from .names import KEY_ATTRIBUTE
+from .._wire import schema as pb
+from .._wire.names import KEY_ATTRIBUTE
+from . import plain
 
 Attributes: TypeAlias = Mapping[str, str | float | bool | uuid.UUID | enum.Enum | Sequence[str | uuid.UUID | enum.Enum]]
 # The server and the SDK set these. A start could set some, but filters would ignore its values.
@@ -41,7 +41,7 @@ def key_text(key: object, function_name: str) -> str:
 
 
 def key_attribute(key: str | None) -> dict[str, pb.Payload]:
-    return {} if key is None else {KEY_ATTRIBUTE: values.pack(key).payloads[0]}
+    return {} if key is None else {KEY_ATTRIBUTE: plain.pack(key).payloads[0]}
 
 
 def stored_key(attributes: pb.SearchAttributes) -> str | None:
@@ -49,7 +49,7 @@ def stored_key(attributes: pb.SearchAttributes) -> str | None:
     if KEY_ATTRIBUTE not in attributes.indexed_fields:
         return None
     try:
-        return key_text(values.from_json(attributes.indexed_fields[KEY_ATTRIBUTE].data), "a run")
+        return key_text(plain.from_json(attributes.indexed_fields[KEY_ATTRIBUTE].data), "a run")
     except (UsageError, ValueError):
         return None
 

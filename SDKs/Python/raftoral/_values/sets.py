@@ -12,8 +12,8 @@ from typing import Any
 from uuid import UUID
 
 from .._errors import Unstorable
-from . import schema as pb
-from . import values
+from .._wire import schema as pb
+from . import plain
 
 _SEED = "" if sys.flags.ignore_environment else os.environ.get("PYTHONHASHSEED", "").strip()
 # Then release 0.5 has given a set of strings the same digest in each process, without sorting it.
@@ -64,7 +64,7 @@ def _ordered(node: Any, sets: collections.Counter[str] | None = None) -> Any:
 
 
 def _text_of(members: set[object] | frozenset[object]) -> str:
-    return json.dumps(_ordered(json.loads(values.to_json(list(members)))))
+    return json.dumps(_ordered(json.loads(plain.to_json(list(members)))))
 
 
 def canonical(data: bytes, original: object) -> bytes | None:

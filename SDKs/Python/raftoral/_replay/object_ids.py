@@ -3,10 +3,10 @@
 import contextlib
 from typing import NamedTuple
 
+from .. import _values as values
 from .._errors import UsageError
-from . import schema as pb
-from . import values
-from .names import OBJECT_PREFIX
+from .._wire import schema as pb
+from .._wire.names import OBJECT_PREFIX
 
 # In UTF-8: a key, and the name of a class or a method.
 KEY_BYTE_COUNT_MAX = 256

@@ -8,7 +8,7 @@ from decimal import Decimal, InvalidOperation
 from enum import Enum
 from typing import Any
 
-from ..values import from_json
+from ..plain import from_json
 from .building import validated
 from .gaps import retired
 from .hints import hint_of

@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from typing import Any, TypeVar
 
 from .._errors import Failed, Reported, Unfit, Unstorable, UsageError
-from . import schema as pb
-from . import values
+from .._wire import schema as pb
+from .._wire.messages import check_size
 from .rules import FORMAT_1, LENIENT, Rules
 
 # The characters of a failure's message, and of its traceback. The rest is cut.
@@ -60,7 +60,7 @@ def new_failure(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0, h
         try:
             # To refuse a detail for a lost part would lose all of it.
             details = (LENIENT if rules.refuses_losses else rules).pack_all(items, "a detail of a failure")
-            values.check_size(details, "the list of details", detail_room(rules, has_store))
+            check_size(details, "the list of details", detail_room(rules, has_store))
             failure.application_failure_info.details.CopyFrom(details)
         except UsageError as problem:
             failure.message += f" ({_text(problem)})"

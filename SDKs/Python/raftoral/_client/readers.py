@@ -9,14 +9,14 @@ from typing import Literal
 
 from google.protobuf.message import Message
 
+from .. import _values as values
 from .._errors import CallError, UsageError
-from . import schema as pb
-from . import values
-from .channel import Channel
-from .codec import payloads_of
-from .formats import REFERENCES_HEADER, has_format_header
-from .names import SDK_PREFIX, STREAM_SIGNAL
-from .transfers import Transferred
+from .._wire import schema as pb
+from .._wire.channel import Channel
+from .._wire.codec import payloads_of
+from .._wire.formats import REFERENCES_HEADER, has_format_header
+from .._wire.names import SDK_PREFIX, STREAM_SIGNAL
+from .._wire.transfers import Transferred
 
 # A page of this size usually has the first workflow task.
 _FIRST_EVENT_COUNT = 8

@@ -4,8 +4,9 @@ import functools
 from typing import Any
 
 from .._errors import Unfit, Unstorable
-from . import schema as pb
-from .names import NOTES_KEY
+from .._wire import schema as pb
+from .._wire.names import NOTES_KEY
+from .plain import pack, take
 from .rules import STRICT, Pins, admits
 from .stored.alterations import Alterations
 from .stored.building import problem_of
@@ -13,7 +14,6 @@ from .stored.gaps import REMEDY, retired
 from .stored.hints import hint_of
 from .stored.shapes import Problem
 from .stored.unknown import REPLAY_REMEDY, UnknownFields
-from .values import pack, take
 
 # A state with its notes, before and after the codec.
 STATE_BYTE_COUNT_MAX = 1 << 20

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 from datetime import datetime, time
 from typing import Any
 
-from ..values import to_json
+from ..plain import to_json
 from .building import leniently_validated, validated
 from .hints import Hint
 from .records import record_of

@@ -9,7 +9,7 @@ from datetime import date, datetime
 from enum import Enum
 from typing import Annotated, Any, Literal, Self, TypeVar
 
-from ..values import JSON_TYPES
+from ..plain import JSON_TYPES
 from .records import CACHED_TYPE_COUNT_MAX, Unresolved, class_hints, generic_origin, record_of
 
 # The parts of one hint that are examined. A generic class that nests itself can have endless ones.

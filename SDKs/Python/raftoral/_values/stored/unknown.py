@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from ..values import from_json, to_json
+from ..plain import from_json, to_json
 from .gaps import Found, Path, records_in, retired
 from .hints import Hint
 from .records import Record

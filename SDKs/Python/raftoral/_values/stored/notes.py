@@ -10,7 +10,7 @@ import json
 from typing import Any, NamedTuple
 
 from ..._errors import UsageError
-from ..values import from_json, to_json
+from ..plain import from_json, to_json
 from .building import problem_of
 from .comparison import compare
 from .hints import ANY, Hint

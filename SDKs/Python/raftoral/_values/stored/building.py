@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Callable, Container, Iterator
 from typing import Any
 
-from ..values import to_json
+from ..plain import to_json
 from .hints import Hint
 from .records import CACHED_TYPE_COUNT_MAX, MISSING, Record, record_of
 from .shapes import DictKey, Problem, ValidatorBug

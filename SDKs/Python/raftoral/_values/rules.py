@@ -10,10 +10,11 @@ from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
 from .._errors import Unfit, Unstorable, UsageError
-from . import schema as pb
-from . import values
-from .formats import NEWEST_FORMAT, Format
-from .names import NOTES_KEY, SEALED_NOTES_KEY
+from .._wire import schema as pb
+from .._wire.formats import NEWEST_FORMAT, Format
+from .._wire.names import NOTES_KEY, SEALED_NOTES_KEY
+from . import plain
+from .plain import Parameters
 from .sets import HAS_FIXED_SEED, with_sorted_sets
 from .stored import notes
 from .stored.annotations import annotations, unwrapped
@@ -23,7 +24,6 @@ from .stored.notes import copy_of
 from .stored.pins import Pin
 from .stored.results import call_hint
 from .stored.shapes import ATOMS, Problem, TooDeep, ValidatorBug
-from .values import Parameters
 
 # The hint of a value whose reader names the type.
 UNKNOWN: Any = object()
@@ -41,7 +41,7 @@ class Pins(Protocol):
 def _recorded(pins: Pins | None, key: str) -> dict[str, Any] | None:
     """The content of a pin, or None in the first read."""
     pinned = pins.pinned(key) if pins else None
-    return values.take(pinned) if pinned is not None else {} if pins and pins.is_replaying else None
+    return plain.take(pinned) if pinned is not None else {} if pins and pins.is_replaying else None
 
 
 def _readable(source: Any, what: str) -> Hint:
@@ -87,10 +87,10 @@ class Rules(Format):
     def result_hint(self, function: Any, args: Sequence[Any] = (), kwargs: dict[str, Any] | None = None) -> Any:
         """Raises `UsageError` if no result of this call could be read."""
         if not self.has_notes:
-            return values.result_hint(function)
+            return plain.result_hint(function)
         if type(function) is types.FunctionType and not hasattr(function, "__wrapped__"):
             hint = annotations(function).get("return", Any)
-            if hint is None or hint is Any or type(hint) is type and hint in values.JSON_TYPES:
+            if hint is None or hint is Any or type(hint) is type and hint in plain.JSON_TYPES:
                 return hint
         hint = call_hint(function, args, kwargs or {})
         _readable(hint, f"the result of {getattr(function, '__name__', None) or unwrapped(function).__name__}")
@@ -100,17 +100,17 @@ class Rules(Format):
         """Returns the notes that it has stored with the value. Raises `Unstorable`."""
         is_atom = type(value) in ATOMS and (hint is type(value) or hint is Any or hint is UNKNOWN)
         if is_atom or value is None or not self.has_notes or isinstance(value, bytes):
-            values.put(value, payload)
+            plain.put(value, payload)
             return b""
         declared = None if hint is UNKNOWN else ANY if hint is None or hint is type(None) else hint_of(hint)
         try:
             stored = notes.write(value, declared, self.refuses_losses, self.sorts_sets, self.normalizes_fields)
         except Problem as problem:
-            remedy = problem.remedy if isinstance(problem, TooDeep) else values.JSON_REMEDY
+            remedy = problem.remedy if isinstance(problem, TooDeep) else plain.JSON_REMEDY
             raise Unstorable(f"{what} cannot be stored: {problem}. {remedy}") from None
         if stored.loss and self.refuses_losses:
             raise Unstorable(f"{what} cannot be stored: {stored.loss}. {stored.loss.remedy}")
-        values.put_json(stored.data, payload)
+        plain.put_json(stored.data, payload)
         if stored.notes:
             payload.metadata[NOTES_KEY] = stored.notes
         return stored.notes
@@ -132,7 +132,7 @@ class Rules(Format):
         if parameters.has_names and (named := parameters.named(args, kwargs)):
             for name, item in named.items():
                 self.put(item, packed.payloads.add(), _known(parameters.hint_by_name, name), what)
-            packed.payloads.add(metadata={"encoding": values.KEYWORDS_ENCODING}, data=values.to_json(list(named)))
+            packed.payloads.add(metadata={"encoding": plain.KEYWORDS_ENCODING}, data=plain.to_json(list(named)))
         return packed
 
     def take(
@@ -153,18 +153,18 @@ class Rules(Format):
         if not self.has_notes and NOTES_KEY in metadata and notes.exceeds_format_1(metadata[NOTES_KEY]):
             return FORMAT_2.take(payload, hint, what)
         if not self.has_notes or not metadata.get("encoding", b"").startswith(b"json/"):
-            if is_step and values.ANSWER_NOTE in metadata.get(NOTES_KEY, b"") and not admits(hint, answer := values.take(payload), what):
+            if is_step and plain.ANSWER_NOTE in metadata.get(NOTES_KEY, b"") and not admits(hint, answer := plain.take(payload), what):
                 reason = f"the step was completed with {type(answer).__name__}, but returns {_readable(hint, what)}"
                 raise Unfit(f"{what} does not fit its type hint: {reason}")
-            return values.take(payload, hint)
+            return plain.take(payload, hint)
         noted = b""
         if len(metadata) > 1:
             if SEALED_NOTES_KEY in metadata:
-                raise UsageError(f"cannot decode {what}: {values.CODEC_REMEDY}")
+                raise UsageError(f"cannot decode {what}: {plain.CODEC_REMEDY}")
             noted = metadata.get(NOTES_KEY, b"")
         try:
-            if not noted and (hint is Any or type(hint) is type and hint in values.JSON_TYPES):
-                value = values.from_json(payload.data)
+            if not noted and (hint is Any or type(hint) is type and hint in plain.JSON_TYPES):
+                value = plain.from_json(payload.data)
                 if hint is Any or type(value) is hint:
                     return value
             declared = _readable(hint, what)
@@ -206,7 +206,7 @@ class Rules(Format):
         if pins and self.refuses_losses:
             pin.check_removals(value, data)
         if pins and (content := pin.content()):
-            pins.pin(key, values.pack(content).payloads[0])
+            pins.pin(key, plain.pack(content).payloads[0])
 
     def unpack(self, packed: pb.Payloads, hint: Any, what: str, pins: Pins | None = None, key: str = "") -> Any:
         payloads = packed.payloads
@@ -234,8 +234,8 @@ class Rules(Format):
     ) -> tuple[list[Any], dict[str, Any]]:
         """The input of a function. Other clients cannot name arguments, so their further ones fill the keyword-only parameters."""
         payloads = packed.payloads[:]
-        if payloads and payloads[-1].metadata.get("encoding") == values.KEYWORDS_ENCODING:
-            names = values.from_json(payloads.pop().data)
+        if payloads and payloads[-1].metadata.get("encoding") == plain.KEYWORDS_ENCODING:
+            names = plain.from_json(payloads.pop().data)
         elif parameters.keywords and not any(one.kind is one.VAR_POSITIONAL for one in parameters.positional):
             names = parameters.keywords[: len(payloads[len(parameters.positional) :])]
         else:
@@ -268,7 +268,7 @@ def digest(
         with contextlib.suppress(Unstorable):
             # Format 1 has no keyword arguments.
             if not named:
-                packed = values.pack(*bound)
+                packed = plain.pack(*bound)
     if not (may_be_old and HAS_FIXED_SEED):
         packed = with_sorted_sets(packed, (bound, named))
     return hashlib.sha256(packed.SerializeToString(deterministic=True)).hexdigest()

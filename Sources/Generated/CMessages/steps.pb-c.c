@@ -463,7 +463,7 @@ void   raftoral__start_batch_answer_response__free_unpacked
   assert(message->base.descriptor == &raftoral__start_batch_answer_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__finish_step_request__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__finish_step_request__field_descriptors[8] =
 {
   {
     "task_token",
@@ -549,10 +549,23 @@ static const ProtobufCFieldDescriptor raftoral__finish_step_request__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "keeps_result",
+    104,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FinishStepRequest, keeps_result),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__finish_step_request__field_indices_by_name[] = {
   5,   /* field[5] = decisions */
   2,   /* field[2] = identity */
+  7,   /* field[7] = keeps_result */
   6,   /* field[6] = last_event_id */
   3,   /* field[3] = namespace */
   1,   /* field[1] = result */
@@ -563,7 +576,7 @@ static const ProtobufCIntRange raftoral__finish_step_request__number_ranges[2 + 
 {
   { 1, 0 },
   { 101, 4 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__finish_step_request__descriptor =
 {
@@ -573,14 +586,14 @@ const ProtobufCMessageDescriptor raftoral__finish_step_request__descriptor =
   "Raftoral__FinishStepRequest",
   "raftoral",
   sizeof(Raftoral__FinishStepRequest),
-  7,
+  8,
   raftoral__finish_step_request__field_descriptors,
   raftoral__finish_step_request__field_indices_by_name,
   2,  raftoral__finish_step_request__number_ranges,
   (ProtobufCMessageInit) raftoral__finish_step_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__finish_step_response__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__finish_step_response__field_descriptors[7] =
 {
   {
     "workflow_task",
@@ -654,12 +667,25 @@ static const ProtobufCFieldDescriptor raftoral__finish_step_response__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "kept_event_id",
+    105,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FinishStepResponse, kept_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__finish_step_response__field_indices_by_name[] = {
   1,   /* field[1] = activity_tasks */
   3,   /* field[3] = event_milliseconds */
   4,   /* field[4] = history_size_bytes */
   2,   /* field[2] = is_decided */
+  6,   /* field[6] = kept_event_id */
   5,   /* field[5] = suggest_continue_as_new */
   0,   /* field[0] = workflow_task */
 };
@@ -667,7 +693,7 @@ static const ProtobufCIntRange raftoral__finish_step_response__number_ranges[2 +
 {
   { 1, 0 },
   { 101, 2 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__finish_step_response__descriptor =
 {
@@ -677,7 +703,7 @@ const ProtobufCMessageDescriptor raftoral__finish_step_response__descriptor =
   "Raftoral__FinishStepResponse",
   "raftoral",
   sizeof(Raftoral__FinishStepResponse),
-  6,
+  7,
   raftoral__finish_step_response__field_descriptors,
   raftoral__finish_step_response__field_indices_by_name,
   2,  raftoral__finish_step_response__number_ranges,

@@ -19,8 +19,10 @@ public struct FinishStepRequest: WireMessage {
     public var decisions: [UInt8]
     /// The last event before the result that the decisions assume; 0: there are no decisions.
     public var lastEventID: Int64
+    /// The worker keeps the result, so the response may leave it out.
+    public var keepsResult: Bool
 
-    public init(taskToken: [UInt8] = [], result: [UInt8] = [], identity: String = "", namespace: String = "", stickyQueue: String = "", decisions: [UInt8] = [], lastEventID: Int64 = 0) {
+    public init(taskToken: [UInt8] = [], result: [UInt8] = [], identity: String = "", namespace: String = "", stickyQueue: String = "", decisions: [UInt8] = [], lastEventID: Int64 = 0, keepsResult: Bool = false) {
         self.taskToken = taskToken
         self.result = result
         self.identity = identity
@@ -28,6 +30,7 @@ public struct FinishStepRequest: WireMessage {
         self.stickyQueue = stickyQueue
         self.decisions = decisions
         self.lastEventID = lastEventID
+        self.keepsResult = keepsResult
     }
 }
 
@@ -52,11 +55,13 @@ extension FinishStepRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.FinishStepRequest.namespace"),
             stickyQueue: try FieldReader.text(raw.pointee.sticky_queue, "raftoral.FinishStepRequest.sticky_queue"),
             decisions: FieldReader.bytes(raw.pointee.decisions),
-            lastEventID: raw.pointee.last_event_id)
+            lastEventID: raw.pointee.last_event_id,
+            keepsResult: raw.pointee.keeps_result != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.keepsResult { writer.varint(104, self.keepsResult ? 1 : 0) }
         if self.lastEventID != 0 { writer.varint(103, UInt64(truncatingIfNeeded: self.lastEventID)) }
         if !self.decisions.isEmpty { writer.bytes(102, self.decisions) }
         if !self.stickyQueue.isEmpty { writer.text(101, self.stickyQueue) }
@@ -79,14 +84,17 @@ public struct FinishStepResponse: WireMessage {
     public var eventMilliseconds: Int64
     public var historySizeBytes: Int64
     public var suggestContinueAsNew: Bool
+    /// The event of `workflow_task` that lacks the result which the worker keeps; 0: none.
+    public var keptEventID: Int64
 
-    public init(workflowTask: [UInt8] = [], activityTasks: [[UInt8]] = [], isDecided: Bool = false, eventMilliseconds: Int64 = 0, historySizeBytes: Int64 = 0, suggestContinueAsNew: Bool = false) {
+    public init(workflowTask: [UInt8] = [], activityTasks: [[UInt8]] = [], isDecided: Bool = false, eventMilliseconds: Int64 = 0, historySizeBytes: Int64 = 0, suggestContinueAsNew: Bool = false, keptEventID: Int64 = 0) {
         self.workflowTask = workflowTask
         self.activityTasks = activityTasks
         self.isDecided = isDecided
         self.eventMilliseconds = eventMilliseconds
         self.historySizeBytes = historySizeBytes
         self.suggestContinueAsNew = suggestContinueAsNew
+        self.keptEventID = keptEventID
     }
 }
 
@@ -110,11 +118,13 @@ extension FinishStepResponse: ProtobufMessage {
             isDecided: raw.pointee.is_decided != 0,
             eventMilliseconds: raw.pointee.event_milliseconds,
             historySizeBytes: raw.pointee.history_size_bytes,
-            suggestContinueAsNew: raw.pointee.suggest_continue_as_new != 0)
+            suggestContinueAsNew: raw.pointee.suggest_continue_as_new != 0,
+            keptEventID: raw.pointee.kept_event_id)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.keptEventID != 0 { writer.varint(105, UInt64(truncatingIfNeeded: self.keptEventID)) }
         if self.suggestContinueAsNew { writer.varint(104, self.suggestContinueAsNew ? 1 : 0) }
         if self.historySizeBytes != 0 { writer.varint(103, UInt64(truncatingIfNeeded: self.historySizeBytes)) }
         if self.eventMilliseconds != 0 { writer.varint(102, UInt64(truncatingIfNeeded: self.eventMilliseconds)) }

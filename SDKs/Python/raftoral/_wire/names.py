@@ -4,8 +4,6 @@
 SDK_PREFIX = "raftoral-"
 # With a format, the header that keeps a new run from the workers of older SDKs.
 FORMAT_HEADER_PREFIX = "raftoral-format-"
-# That header for the newest format.
-FORMAT_HEADER = "raftoral-format-2"
 # Begins the encodings, signals and markers that no codec and no code of a user sees.
 RESERVED_PREFIX = "raftoral/"
 # The encoding of a step's input, which is a random number.
@@ -62,6 +60,8 @@ NOTES_KEY = "raftoral-notes"
 SEALED_NOTES_KEY = "raftoral-sealed-notes"
 # The encoding of a payload that stands for a value in a store.
 REFERENCE_ENCODING = "raftoral/reference"
+# The arrays and objects that may enclose each other in an argument, or in the state of an object.
+VALUE_DEPTH_MAX = 200
 # Begins the workflow id of an object's call.
 OBJECT_PREFIX = "raftoral/object/"
 # The signal that brings a call the state of its object, and the marker that replaces it.

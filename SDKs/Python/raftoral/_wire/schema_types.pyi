@@ -2944,7 +2944,8 @@ class FinishStepRequest(_Base):
     sticky_queue: str
     decisions: bytes
     last_event_id: int
-    def __init__(self, *, task_token: bytes | None = ..., result: bytes | None = ..., identity: str | None = ..., namespace: str | None = ..., sticky_queue: str | None = ..., decisions: bytes | None = ..., last_event_id: int | None = ...) -> None: ...
+    keeps_result: bool
+    def __init__(self, *, task_token: bytes | None = ..., result: bytes | None = ..., identity: str | None = ..., namespace: str | None = ..., sticky_queue: str | None = ..., decisions: bytes | None = ..., last_event_id: int | None = ..., keeps_result: bool | None = ...) -> None: ...
 
 class FinishStepResponse(_Base):
     workflow_task: Final[PollWorkflowTaskQueueResponse]
@@ -2953,7 +2954,8 @@ class FinishStepResponse(_Base):
     event_milliseconds: int
     history_size_bytes: int
     suggest_continue_as_new: bool
-    def __init__(self, *, workflow_task: PollWorkflowTaskQueueResponse | _Fields | None = ..., activity_tasks: Iterable[PollActivityTaskQueueResponse | _Fields] | None = ..., is_decided: bool | None = ..., event_milliseconds: int | None = ..., history_size_bytes: int | None = ..., suggest_continue_as_new: bool | None = ...) -> None: ...
+    kept_event_id: int
+    def __init__(self, *, workflow_task: PollWorkflowTaskQueueResponse | _Fields | None = ..., activity_tasks: Iterable[PollActivityTaskQueueResponse | _Fields] | None = ..., is_decided: bool | None = ..., event_milliseconds: int | None = ..., history_size_bytes: int | None = ..., suggest_continue_as_new: bool | None = ..., kept_event_id: int | None = ...) -> None: ...
 
 class GetPausedStepsRequest(_Base):
     namespace: str

@@ -6,8 +6,6 @@ package enum SDKName {
     package static let sdkPrefix = "raftoral-"
     /// With a format, the header that keeps a new run from the workers of older SDKs.
     package static let formatHeaderPrefix = "raftoral-format-"
-    /// That header for the newest format.
-    package static let formatHeader = "raftoral-format-2"
     /// Begins the encodings, signals and markers that no codec and no code of a user sees.
     package static let reservedPrefix = "raftoral/"
     /// The encoding of a step's input, which is a random number.
@@ -64,6 +62,8 @@ package enum SDKName {
     package static let sealedNotesKey = "raftoral-sealed-notes"
     /// The encoding of a payload that stands for a value in a store.
     package static let referenceEncoding = "raftoral/reference"
+    /// The arrays and objects that may enclose each other in an argument, or in the state of an object.
+    package static let valueDepthMax = 200
     /// Begins the workflow id of an object's call.
     package static let objectPrefix = "raftoral/object/"
     /// The signal that brings a call the state of its object, and the marker that replaces it.

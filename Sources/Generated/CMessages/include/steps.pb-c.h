@@ -55,10 +55,14 @@ struct  Raftoral__FinishStepRequest
    * the last event before the result that the decisions assume; 0: there are no decisions
    */
   int64_t last_event_id;
+  /*
+   * the worker keeps the result, so the response may leave it out
+   */
+  protobuf_c_boolean keeps_result;
 };
 #define RAFTORAL__FINISH_STEP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__finish_step_request__descriptor) \
-    , {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0 }
+    , {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, 0 }
 
 
 /*
@@ -86,10 +90,14 @@ struct  Raftoral__FinishStepResponse
   int64_t event_milliseconds;
   int64_t history_size_bytes;
   protobuf_c_boolean suggest_continue_as_new;
+  /*
+   * the event of `workflow_task` that lacks the result which the worker keeps; 0: none
+   */
+  int64_t kept_event_id;
 };
 #define RAFTORAL__FINISH_STEP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__finish_step_response__descriptor) \
-    , {0,NULL}, 0,NULL, 0, 0, 0, 0 }
+    , {0,NULL}, 0,NULL, 0, 0, 0, 0, 0 }
 
 
 struct  Raftoral__GetPausedStepsRequest

@@ -11,6 +11,7 @@ from support.object_player import ObjectPlayer, call_id, input_of
 from support.temporal_player import LONG, command
 
 IDLE = {"a/b%": 1, "é": 2, "c": 3, "d": 4, "e": 5}
+PAID = IDLE | {"ada": 1000}
 CALLERS = ("parent", "joiner")
 WAITER_COUNT = 30
 # The states, the holder, the waiters, the delayed call and the callers.
@@ -28,7 +29,7 @@ class Bank(Side):
     def fill(self):
         """Returns what `finish` compares."""
         accounts = self.accounts
-        for key, value in (IDLE | {"ada": 1000}).items():
+        for key, value in PAID.items():
             accounts.send(key, "add", value, id="paid")
             accounts.work()
         accounts.send("ada", "add", 0, id="holder")
@@ -48,8 +49,10 @@ class Bank(Side):
     def finish(self, described):
         accounts = self.accounts
         assert self.described() == described
-        for key in (*IDLE, "ada"):
-            assert not accounts.call("StartWorkflowExecution", **accounts.call_request(key, "add", 1, id="paid")).started
+        for key, value in PAID.items():
+            assert not accounts.call("StartWorkflowExecution", **accounts.call_request(key, "add", value, id="paid")).started
+            other = accounts.attempt("StartWorkflowExecution", **accounts.call_request(key, "add", value + 1, id="paid"))
+            assert other.code == grpc.StatusCode.ALREADY_EXISTS
         accounts.send("ada", "add", WAITER_COUNT + 1)
         accounts.signal(workflow_execution={"workflow_id": call_id("Account", "ada", "holder")})
         for amount in range(WAITER_COUNT + 2):

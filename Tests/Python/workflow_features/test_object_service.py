@@ -101,8 +101,9 @@ def test_the_command_line_calls_once_for_each_id(bank, accounts):
     waiting = bank.processes.launch(*CALL, "add", "--input", -5, "--id", "pay", *bank.flags[:4])
     accounts.work()
     assert (waiting.wait(), waiting.out.text) == (0, "-5\n"), waiting.err.text
-    out, err = bank.run(*CALL, "add", "--input", 7, "--id", "pay")
+    out, err = bank.run(*CALL, "add", "--input", -5, "--id", "pay")
     assert json.loads(out)["resultJSON"] == -5 and "no new one" in err
+    assert "is in use" in bank.run(*CALL, "add", "--input", 7, "--id", "pay", code=1)[1]
 
     failing = (*CALL, "fail", "--input", '"overdrawn"', "--id", "bad")
     assert bank.json(*failing, "--no-wait")["workflowID"] == call_id("Account", "a/b", "bad")

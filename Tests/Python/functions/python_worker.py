@@ -75,8 +75,9 @@ async def batches(ctx):
     await ctx.options(id=17).step(pay, "e")
 
 
-async def deep(depth, work):
-    return await (asyncio.create_task(deep(depth - 1, work)) if depth else work)
+async def deep(depth, begin, *args):
+    """The innermost task creates the work, because a race may cancel the outer ones first."""
+    return await (asyncio.create_task(deep(depth - 1, begin, *args)) if depth else begin(*args))
 
 
 async def first(**racers):
@@ -92,8 +93,8 @@ async def first(**racers):
 async def races(ctx, count):
     timer, winners = asyncio.create_task(ctx.sleep(0.3)), []
     for number in range(count):
-        step = deep(number % 4, ctx.step(asyncio.sleep, number % 3 / 50))
-        winners.append(await first(step=step, signal=deep(number % 3, ctx.receive("go")), timer=asyncio.shield(timer)))
+        step = deep(number % 4, ctx.step, asyncio.sleep, number % 3 / 50)
+        winners.append(await first(step=step, signal=deep(number % 3, ctx.receive, "go"), timer=asyncio.shield(timer)))
         await ctx.options(name=winners[-1]).step(note, winners[-1])
     return winners
 

@@ -49,6 +49,11 @@ def temporal(program):
 
     script = REPOSITORY / "scripts/generators/public_descriptors.py"
     descriptors = subprocess.run([sys.executable, "-B", script], capture_output=True, check=True).stdout
+    # The package `temporalio` lacks this message.
+    files = descriptor_pb2.FileDescriptorSet.FromString(descriptors).file
+    [info] = [file for file in files if "ErrorInfo" in [message.name for message in file.message_type]]
+    info.name, info.syntax = "error_info.proto", "proto3"
+    descriptor_pool.Default().Add(info)
     return Types(program, descriptors, descriptor_pool.Default())
 
 

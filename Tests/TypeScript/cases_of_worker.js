@@ -37,7 +37,7 @@ const hold = (name) => async (attempt) => {
 const deep = async (depth, work) => (depth ? await deep(depth - 1, work) : work);
 const each = (items, work) => Promise.all([...items].map(work));
 // Release 0.5.0 begins the runs of some functions. It gives a block no context of its own, and a saga's block only `undo`.
-const HAS_BLOCKS = "isStrict" in app;
+const HAS_BLOCKS = "isStrict" in app || "rules" in app;
 const sagaOf = (ctx, block) => ctx.saga((own) => block(HAS_BLOCKS ? own : ctx, own));
 
 app.function("branches", async (ctx, naming) => {
@@ -139,7 +139,8 @@ app.function("unawaited", async (ctx) => {
 app.function("shapes", async (ctx) => {
   const schema = { "~standard": { validate: async (text) => ({ value: new Date(text) }) } };
   const seen = await each([new Date(0), Uint8Array.of(255), null, undefined], (value) => ctx.step("echo", () => value));
-  assert.deepStrictEqual(seen, ["1970-01-01T00:00:00.000Z", Uint8Array.of(255), null, undefined]);
+  // A stored run gets the date as text.
+  assert.deepStrictEqual([new Date(seen[0]), ...seen.slice(1)], [new Date(0), Uint8Array.of(255), null, undefined]);
   seen.push((await ctx.step("date", () => new Date(), { schema })).getTime(), await ctx.now(), ctx.uuid(), ctx.random());
   const errors = await each([refuse("no"), () => Promise.reject(new KeyError("shelf"))], (body) =>
     ctx
@@ -151,7 +152,7 @@ app.function("shapes", async (ctx) => {
 });
 
 app.function("sized", (ctx, size) =>
-  ctx.step("produce", (attempt) => write(attempt, "produce") && ("x".repeat(size) || [new Map()])),
+  ctx.step("produce", (attempt) => write(attempt, "produce") && ("x".repeat(size) || [new WeakMap()])),
 );
 
 app.function("renamed", async (ctx) => {

@@ -4,7 +4,7 @@ const { deepStrictEqual: equal, match, rejects, throws } = require("node:assert"
 const { test } = require("node:test");
 const { App, Failed } = require("raftoral");
 const { serve } = require("raftoral/testing");
-const { STRICT } = require("../../SDKs/TypeScript/dist/wire/rules");
+const { STRICT } = require("./rules");
 const { OneRun } = require("./one_run");
 
 const pack = (...values) => STRICT.pack(values, "a value");
@@ -140,7 +140,7 @@ test("a state that would come back changed is refused with its path", async () =
   const { written } = await call(pack(), {}, stamp, dated);
   equal((await call(written, {}, (ctx) => ctx.state.at.getTime(), dated)).result, 5);
   await rejects(
-    call(pack(), {}, stamp, (same) => same),
+    call(pack(), {}, stamp, ({ at }) => ({ at: at && String(at) })),
     /value\.at would come back changed/,
   );
   await rejects(

@@ -6,7 +6,7 @@ const { test } = require("node:test");
 const { inspect, promisify } = require("node:util");
 const { App, Failed } = require("raftoral");
 const { serve } = require("raftoral/testing");
-const { STRICT } = require("../../SDKs/TypeScript/dist/wire/rules");
+const { STRICT } = require("./rules");
 const { OneRun } = require("./one_run");
 
 const pack = (...values) => STRICT.pack(values, "a value");

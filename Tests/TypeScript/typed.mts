@@ -10,8 +10,9 @@ const ship = app.function("ship", async (_, when) => when.getTime(), { schema: d
 
 const buy = app.function("buy", async (ctx, order: { cents: number }) => {
   const receipt = await ctx.step("charge", async ({ key }) => ({ key, at: new Date(), cents: order.cents }));
-  // @ts-expect-error: a stored date is a string
   receipt.at.getTime();
+  // @ts-expect-error: a stored URL is a string
+  (await ctx.step("link", () => new URL("http://127.0.0.1/"))).host;
   (await ctx.step("day", () => new Date(), { schema: day })).getTime();
   await ctx.step("hold", async ({ key }) => ({ key }), { undo: ({ undoneKey }, held) => held?.key.trim() ?? undoneKey });
   // @ts-expect-error: the step may have no result
@@ -53,15 +54,36 @@ type Dates = Date | Dates[] | { [key: string]: Dates };
 declare const dates: Dates;
 app.function("carries", async (ctx, json: Json, file: { id: bigint; content: Uint8Array }, count: number = 0) => {
   const same: typeof file = await ctx.step("file", () => file);
-  const texts: Json[] = [await ctx.step("json", () => json), await ctx.step("dates", () => dates)];
+  const texts: [Json, Dates] = [await ctx.step("json", () => json), await ctx.step("dates", () => dates)];
   // @ts-expect-error: the handler would get a string
-  ctx.onUpdate("postpone", (until: Date) => until.getTime());
+  ctx.onUpdate("postpone", (link: URL) => link.host);
   return [same, texts, count + 1];
 });
 // @ts-expect-error: the function would get a string
-app.function("redeem", async (_, coupon: { expires?: Date }) => coupon.expires);
+app.function("redeem", async (_, coupon: { terms?: URL }) => coupon.terms);
 // @ts-expect-error
-app.function("count", async (_, stock: Map<string, number>[]) => stock.length);
+app.function("links", async (_, links: Map<string, Set<URL>>[]) => links.length);
+app.function("count", async (_, stock: Map<string, Set<Date>>[], coupon: { expires?: Date }) => [stock, coupon]);
+
+declare class Money {
+  private cents: number;
+  constructor(cents: number);
+  total(): number;
+}
+declare class Decimal {
+  constructor(text: string);
+  times(factor: number): Decimal;
+  toJSON(): string;
+}
+declare module "raftoral" {
+  interface Serialized {
+    Decimal: Decimal;
+  }
+}
+app.serializer(Money, { name: "Money", dump: (money) => money.total(), load: (cents) => new Money(cents) });
+// @ts-expect-error: load gets what dump has returned
+app.serializer(Decimal, { name: "Decimal", dump: () => 1, load: (text) => new Decimal(text) });
+app.function("price", async (ctx, price: { net: Money; rate: Decimal }): Promise<typeof price> => ctx.step("echo", () => price));
 export function wrapped<T>(body: (ctx: Context, input: T) => Promise<number>) {
   return app.function("wrapped", body);
 }
@@ -80,7 +102,7 @@ accounts.method("move", (ctx, to: string) =>
     ctx.undoCall(add.of(to), "1");
     // @ts-expect-error: it has no key
     await ctx.startChild(add, 1);
-    return (await ctx.read(accounts, to)).opened.trim();
+    return (await ctx.read(accounts, to)).opened.getTime();
   }),
 );
 (await add.of("ada").options({ id: "pay-7" }).call(5)).toFixed();

@@ -4,10 +4,12 @@ const assert = require("node:assert/strict");
 const { randomUUID } = require("node:crypto");
 const { App, Failed, signal } = require("raftoral");
 
-const SENT = { id: 5n, content: Buffer.from("hello") };
+const days = new Map([[7, new Set([new Date(5)])]]);
+const SENT = { id: 5n, content: Buffer.from("hello"), days, link: new URL("http://127.0.0.1/") };
 const schema = { "~standard": { validate: (value) => ({ value: { drawn: randomUUID(), ...value } }) } };
 const reverse = (payloads) => payloads.map(({ metadata, data }) => ({ metadata, data: Buffer.from(data).reverse() }));
 const app = new App("values");
+app.serializer(URL, { name: "URL", dump: (url) => url.href, load: (href) => new URL(href) });
 const seen = [];
 let ready;
 const readiness = new Promise((resolve) => {

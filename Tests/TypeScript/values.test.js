@@ -4,7 +4,7 @@ const assert = require("node:assert/strict");
 const { randomUUID } = require("node:crypto");
 const { test } = require("node:test");
 const { convert } = require("../../SDKs/TypeScript/dist/wire/codec");
-const { FORMAT_2, LENIENT, STRICT } = require("../../SDKs/TypeScript/dist/wire/rules");
+const { FORMAT_2, LENIENT, STRICT } = require("./rules");
 
 /** As Zod's array of objects: it drops unknown keys, and calls a function for each absent one. */
 function schemaOf(defaults) {

@@ -11,8 +11,11 @@ import { checkChoice } from "./replay/operations";
 import { checkRuntime } from "./replay/runtime";
 import type { Carried } from "./stored";
 import type { Connection, Context, DurableFunction, ObjectClass, RemoteObject, Signal, Stored } from "./types";
+import type { Serializer } from "./values/forms";
+import { Model } from "./values/models";
+import { Rules } from "./values/rules";
 import { milliseconds } from "./wire/durations";
-import { Model } from "./wire/models";
+import { NEWEST_FORMAT } from "./wire/formats";
 import { STORE_LEASE_MILLISECONDS } from "./wire/references";
 import { CONNECT_OPTIONS, checkNames, Settings } from "./wire/settings";
 import { LazyWorker } from "./worker/lazy";
@@ -46,7 +49,9 @@ export class App {
   /** @internal */
   readonly build?: string;
   /** @internal */
-  readonly isStrict: boolean;
+  private readonly serializers: Serializer[] = [];
+  /** @internal Those of its clients and its new runs. */
+  readonly rules: Rules;
   /** @internal */
   lease: number;
   /** @internal */
@@ -83,7 +88,7 @@ export class App {
     options: { build?: string; lease?: Duration; onMaxAttempts?: "pause" | "fail"; strict?: boolean } = {},
   ) {
     checkNames(options, ["build", "lease", "onMaxAttempts", "strict"]);
-    this.isStrict = Boolean(options.strict ?? true);
+    this.rules = new Rules(NEWEST_FORMAT, Boolean(options.strict ?? true), this.serializers);
     checkChoice(options.onMaxAttempts);
     this.onMaxAttempts = options.onMaxAttempts ?? "pause";
     this.clients = new Clients(queue);
@@ -130,6 +135,28 @@ export class App {
     return this.definition(name);
   }
 
+  /**
+   * Lets the instances of a class and of its subclasses be stored, also within other values:
+   * `app.serializer(Money, { name: "Money", dump: (money) => money.cents, load: (cents) => new Money(cents) })`.
+   *
+   * `dump` returns any value that can be stored, and an instance that `load` does not restore from that is refused.
+   * `equal` replaces the comparison of all fields, as for a class with a cache.
+   * `name` is stored with it, so keep it. A worker without this serializer stalls the run, and a client throws `UsageError`.
+   */
+  serializer<T extends object, Data>(
+    type: abstract new (...args: never) => T,
+    options: { name: string; dump: (value: T) => Data; load: (data: Stored<Data>) => T; equal?: (one: T, other: T) => boolean },
+  ): void {
+    checkNames(options, ["name", "dump", "load", "equal"]);
+    const { name, dump, load } = options;
+    if (!name || typeof name !== "string" || [type, dump, load].some((one) => typeof one !== "function"))
+      throw new UsageError('write app.serializer(Money, { name: "Money", dump: (money) => …, load: (data) => … })');
+    if (["Date", "Map", "Set"].includes(name) || this.serializers.some((one) => one.name === name || one.type === type))
+      throw new UsageError(`the app '${this.queue}' already stores the name '${name}' or the class ${type.name}: give each once`);
+    this.checkUnserved(`the serializer '${name}'`);
+    this.serializers.push({ type, ...options });
+  }
+
   /** Declares a function or a Temporal workflow that another app runs. */
   remote<A extends unknown[] = unknown[], R = unknown>(
     name: string,
@@ -140,7 +167,7 @@ export class App {
 
   /**
    * Declares a class of objects: `app.object("Account", () => ({ cents: 0 }))`. `initial` returns the state of a new key, and the
-   * defaults for fields that a stored state lacks. A synchronous `schema` checks each state, and can restore types such as `Date`.
+   * defaults for fields that a stored state lacks. A synchronous `schema` checks and converts each state.
    *
    * Calls are strict in any app, and their steps pause. `serve` throws `UsageError` if the server has no objects.
    */
@@ -151,7 +178,10 @@ export class App {
     if (typeof initial !== "function") throw new UsageError('write app.object("Account", () => ({ cents: 0 }))');
     this.checkUnused(name);
     this.checkUnserved(`the class ${name}`);
-    this.classes.set(name, new ClassDefinition(this, this.queue, new Model(name, initial, options.schema), false));
+    this.classes.set(
+      name,
+      new ClassDefinition(this, this.queue, new Model(name, this.rules.withNotes(true), initial, options.schema), false),
+    );
     return this.classes.get(name);
   }
 
@@ -160,7 +190,12 @@ export class App {
   remoteObject<S = unknown>(name: string, options: { queue: string; schema?: Schema<S> }): RemoteObject<S | undefined>;
   remoteObject(name: string, options: { queue: string; initial?: () => unknown; schema?: Schema<unknown> }): unknown {
     checkNames(options, ["queue", "initial", "schema"]);
-    return new ClassDefinition(this, options.queue, new Model(name, options.initial, options.schema), true);
+    return new ClassDefinition(
+      this,
+      options.queue,
+      new Model(name, this.rules.withNotes(true), options.initial, options.schema),
+      true,
+    );
   }
 
   /** @internal */

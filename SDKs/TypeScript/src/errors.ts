@@ -80,6 +80,12 @@ export class Mismatch extends UsageError {}
 /** @internal A value cannot be stored, or a strict app would not get it back as it is. */
 export class Unstorable extends UsageError {}
 
+/** @internal A value is nested more deeply than the stack allows. */
+export class TooDeep extends Unstorable {}
+
+/** @internal This process lacks the serializer of a stored value, or its `load` has thrown. */
+export class Unloadable extends UsageError {}
+
 /** @internal A stored value does not fit the schema with which it is read. */
 export class Unfit extends UsageError {
   /** It is the result of a step, for which the diagnosis has a remedy. */
@@ -115,8 +121,7 @@ for (const [id, kind] of Object.entries({
 })) {
   identify(kind, id);
 }
-identify(Unstorable, "Unstorable", "UsageError");
-identify(Unfit, "Unfit", "UsageError");
+for (const [id, kind] of Object.entries({ Unstorable, TooDeep, Unloadable, Unfit })) identify(kind, id, "UsageError");
 
 /** `Promise.any` wraps the errors of its promises. So do libraries such as p-map, in classes of their own with the same name. */
 function partsOf(error: unknown): unknown[] {

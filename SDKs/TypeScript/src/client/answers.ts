@@ -2,8 +2,8 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { UsageError } from "../errors";
+import { comparable, withNotes } from "../values/rules";
 import { decode } from "../wire/protobuf";
-import { LENIENT, withNotes } from "../wire/rules";
 import type * as api from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { encodingOf } from "../wire/values";
@@ -56,7 +56,10 @@ export class Pause {
       await this.send("complete", decode(`${carrier}Request`, data).input.payloads[0]);
     } catch (error) {
       // The server knows a repetition by its bytes, which differ each time with a store, or a codec that encrypts.
-      if (codeOf(error) !== "NOT_FOUND" || !isDeepStrictEqual(await this.storedValues(execution), LENIENT.unpackAll(result)))
+      if (
+        codeOf(error) !== "NOT_FOUND" ||
+        !isDeepStrictEqual(await this.storedValues(execution), result.payloads.map(comparable))
+      )
         throw error;
     }
   }
@@ -71,7 +74,7 @@ export class Pause {
     for await (const event of this.client.channel.storedEvents(execution)) {
       if (event.activityTaskScheduledEventAttributes.activityId === this.names.activityId) scheduledId = event.eventId;
       const { scheduledEventId, result } = event.activityTaskCompletedEventAttributes;
-      if (scheduledEventId === scheduledId) return LENIENT.unpackAll(await this.client.decoded(result));
+      if (scheduledEventId === scheduledId) return (await this.client.decoded(result)).payloads.map(comparable);
     }
     return [];
   }

@@ -15,7 +15,7 @@ import { checkNames } from "../wire/settings";
 import { traceHeader } from "../wire/traces";
 import { put } from "../wire/values";
 import { type Client, codeOf } from "./client";
-import { chosenIdHeader, type Owner, packSignal, RunHandle, rulesOf } from "./handle";
+import { chosenIdHeader, type Owner, packSignal, RunHandle } from "./handle";
 import type { Limits } from "./limits";
 import { Selection } from "./lists";
 import { checkRepetition, ID_REMEDY, isIdInUse, join, type Wanted } from "./repeats";
@@ -60,7 +60,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
 
   async schedule(id: string, when: string | number, ...args: unknown[]): Promise<ScheduleHandle> {
     const client = this.app.connected();
-    const [rules, what] = [rulesOf(this.app), `the input of ${this.name}`];
+    const [rules, what] = [this.app.rules, `the input of ${this.name}`];
     const input = rules.pack(args, what);
     const start = this.startFields(id, input, true, this.keyOf(args));
     if (this.declared.schema) await rules.validated(rules.unpack(input), this.declared.schema, what);
@@ -103,7 +103,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
         `the option signalId of ${this.name} names one signal to one run: also give the options signal and id`,
       );
     }
-    const [rules, what] = [rulesOf(this.app), `the input of ${this.name}`];
+    const [rules, what] = [this.app.rules, `the input of ${this.name}`];
     const input = rules.pack(args, what);
     const request = this.startFields(id, input, reuse, this.keyOf(args));
     if (!client.isReady) await client.ready();
@@ -123,7 +123,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
   }
 
   /** Sends a start without a signal, or the call of a `method`. */
-  async send(client: Client, id: string, request: Start, given: Omit<Wanted, "name" | "queue">): Promise<RunHandle> {
+  async send(client: Client, id: string, request: Start, given: Omit<Wanted, "name" | "queue" | "rules">): Promise<RunHandle> {
     const [{ app, name, queue, chosen }, { method }] = [this, given];
     const isSeeded = chosen.id && !chosen.reuse;
     this.complete(client, request, method ? { [METHOD_HEADER]: put(method) } : isSeeded ? { [SEED_HEADER]: put(undefined) } : {});
@@ -141,7 +141,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
       if (codeOf(error) !== "ALREADY_EXISTS") write.fail(error);
       isRefused = isIdInUse(error);
     }
-    runId = await join(client, { name, queue, ...given }, id, runId, isRefused).catch(write.failAfterAnswer);
+    runId = await join(client, { name, queue, rules: app.rules, ...given }, id, runId, isRefused).catch(write.failAfterAnswer);
     return new RunHandle(target, id, { client, runId });
   }
 

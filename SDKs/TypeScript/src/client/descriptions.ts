@@ -2,7 +2,7 @@
 
 import { StepFailed } from "../errors";
 import type { RunDescription, StepInfo, WaitInfo } from "../runs";
-import { errorOf } from "../wire/failures";
+import { errorOf } from "../values/failures";
 import { has } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { pauseOf } from "./answers";

@@ -4,11 +4,11 @@ import { randomUUID } from "node:crypto";
 import { CallError, RunFailed, UsageError } from "../errors";
 import type { RunDescription, Status } from "../runs";
 import type { Chunk, Handle, Signal } from "../types";
-import { ending, errorOf } from "../wire/failures";
+import { ending, errorOf } from "../values/failures";
+import type { Rules } from "../values/rules";
 import { CHOSEN_ID_HEADER } from "../wire/names";
 import { checkText } from "../wire/object-ids";
 import { decode, has } from "../wire/protobuf";
-import { LENIENT, type Rules, STRICT } from "../wire/rules";
 import * as api from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { put } from "../wire/values";
@@ -31,7 +31,7 @@ const ENDINGS: Record<number, string> = {
 /** What the client needs to know of an app. */
 export interface Owner {
   readonly lease: number;
-  readonly isStrict: boolean;
+  readonly rules: Rules;
   connected(preferred?: Client): Client;
 }
 
@@ -41,10 +41,6 @@ export interface Target {
   readonly queue: string;
   /** Only a call of an object has one. */
   readonly method?: string;
-}
-
-export function rulesOf(app: Owner): Rules {
-  return app.isStrict ? STRICT : LENIENT;
 }
 
 export async function packSignal(
@@ -77,7 +73,7 @@ export class RunHandle implements Handle<unknown> {
     start?: { client: Client; runId: string; shortcut?: Promise<api.Payloads | undefined> },
   ) {
     this.#target = target;
-    this.#rules = rulesOf(target.app);
+    this.#rules = target.app.rules;
     this.#start = start;
   }
 

@@ -2,11 +2,11 @@
 
 import { UsageError } from "../errors";
 import type { RunFilter, RunInfo, RunPage, Status } from "../runs";
+import { LENIENT } from "../values/rules";
 import { conditions, unpackAttributes } from "../wire/attributes";
 import { lengthOf } from "../wire/durations";
 import { HAS_SUCCESSOR_ATTRIBUTE, PROGRESS_MEMO } from "../wire/names";
 import { has } from "../wire/protobuf";
-import { LENIENT } from "../wire/rules";
 import type * as api from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { type Client, codeOf } from "./client";

@@ -4,10 +4,9 @@ import { randomUUID } from "node:crypto";
 import { UsageError } from "../errors";
 import type { CallOptions, Schema } from "../options";
 import type { Callable, ServedClass } from "../replay/host";
-import type { Model } from "../wire/models";
+import type { Model } from "../values/models";
 import { checkKey, checkText, objectIdOf } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
-import { STRICT } from "../wire/rules";
 import type { Payload, Payloads, StartWorkflowExecutionRequest } from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { put } from "../wire/values";
@@ -130,12 +129,12 @@ class KeyedMethod implements Callable {
   async start(...args: unknown[]): Promise<RunHandle> {
     const { workflow, method } = this;
     const client = workflow.app.connected();
-    const what = `the input of ${this.name}`;
-    const packed = STRICT.pack(args, what);
+    const [rules, what] = [workflow.app.rules.withNotes(true), `the input of ${this.name}`];
+    const packed = rules.pack(args, what);
     const [id, input] = [this.workflowIdOf(this.chosen.id ?? randomUUID()), this.inputOf(packed)];
     const request = workflow.startFields(id, input);
     if (!client.limits.hasObjects) await client.requireObjects(workflow.name);
-    if (method.schema) await STRICT.validated(STRICT.unpack(packed), method.schema, what);
+    if (method.schema) await rules.validated(rules.unpack(packed), method.schema, what);
     return workflow.send(client, id, request, { method: method.ownName, schema: method.schema, input });
   }
 }

@@ -3,9 +3,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { CallError, IdInUse } from "../errors";
 import type { Schema } from "../options";
+import { comparable, type Rules } from "../values/rules";
 import { FIRST_EVENT_KEY, FIRST_RUN_KEY, ID_IN_USE_REASON } from "../wire/names";
 import { has } from "../wire/protobuf";
-import { LENIENT } from "../wire/rules";
 import type * as api from "../wire/schema";
 import { encodingOf, unpack } from "../wire/values";
 import type { Client } from "./client";
@@ -21,23 +21,26 @@ export interface Wanted {
   readonly queue: string;
   readonly method?: string;
   readonly schema?: Schema<unknown>;
+  readonly rules: Rules;
   readonly input: api.Payloads;
 }
 
 /** Other clients have only one of `null` and `undefined`, and may leave it out at the end. */
 function valuesOf({ payloads }: api.Payloads): unknown[] {
-  const values = payloads.map((one) => (encodingOf(one) === KEYWORDS_ENCODING ? one.data : (LENIENT.take(one) ?? null)));
+  const values = payloads.map((one) => (encodingOf(one) === KEYWORDS_ENCODING ? one.data : (comparable(one) ?? null)));
   while (values.at(-1) === null) values.pop();
   return values;
 }
 
-async function isSameInput(first: api.Payloads, { method, schema, input }: Wanted): Promise<boolean> {
+async function isSameInput(first: api.Payloads, { method, schema, rules, input }: Wanted): Promise<boolean> {
   const lists = [first, input].map((packed) => valuesOf(packed).slice(method ? 1 : 0));
   if (isDeepStrictEqual(lists[0], lists[1])) return true;
   if (!schema) return false;
   // The function gets what its schema makes of the first argument, such as defaults and dates.
-  const [one, other] = await Promise.all(lists.map(([value]) => schema["~standard"].validate(value)));
-  return !one.issues && !other.issues && isDeepStrictEqual(one.value, other.value);
+  const validated = ({ payloads }: api.Payloads) =>
+    schema["~standard"].validate(rules.unpack({ payloads: payloads.slice(method ? 1 : 0) }) ?? undefined);
+  const [one, other] = await Promise.all([first, input].map(validated));
+  return !one.issues && !other.issues && isDeepStrictEqual(one.value, other.value) && rules.dumpsAlike(one.value, other.value);
 }
 
 async function startOf(

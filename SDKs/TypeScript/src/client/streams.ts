@@ -5,9 +5,9 @@
 
 import { CallError, Unfit, UsageError } from "../errors";
 import type { Chunk } from "../types";
+import { LENIENT } from "../values/rules";
 import { lengthOf } from "../wire/durations";
 import { BATCH_COUNT_MARK, REWOUND_REASON, STREAM_SIGNAL } from "../wire/names";
-import { LENIENT } from "../wire/rules";
 import { EventType, type HistoryEvent, type Payload, WorkflowTaskFailedCause } from "../wire/schema";
 import type { Client } from "./client";
 import { endOfStep, nextRunId, successor } from "./runs";

@@ -3,9 +3,9 @@
 import { Cancelled, TimedOut } from "../errors";
 import type { Duration, Logger, Schema, StepOptions } from "../options";
 import type { Context, Racer, Signal, StepBody, Undo } from "../types";
+import type { Model } from "../values/models";
 import { reservedRefusal } from "../wire/attributes";
 import { milliseconds } from "../wire/durations";
-import type { Model } from "../wire/models";
 import { DELAY_HEADER } from "../wire/names";
 import { checkKey } from "../wire/object-ids";
 import { checkNames } from "../wire/settings";
@@ -183,7 +183,7 @@ class RunContext implements Context {
     const { model = this.#run.refuse("ctx.read needs what app.object or app.remoteObject returns") }: { model?: Model } =
       Object(objects);
     checkKey(model.name, key);
-    return new Read(this.#run, model, key).promise;
+    return new Read(this.#run, model.under(this.#run.rules), key).promise;
   }
 
   sleep(span: Duration): Promise<void> {

@@ -1,7 +1,7 @@
 // What each event of a history does to its run. A handler that reads a further field must check wire/unread.ts and forecast.ts.
 
 import { RunFailed, StepFailed } from "../errors";
-import { ending, errorOf } from "../wire/failures";
+import { ending, errorOf } from "../values/failures";
 import { MAP_NAME, PAUSE_SOURCE, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL } from "../wire/names";
 import { isCallId } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";

@@ -4,7 +4,6 @@
 import { UsageError } from "../errors";
 import { PIN_MARKER, SEEN_MARKER, UNFIT_MARKER, WAIT_MARKER, WAKE_SIGNAL } from "../wire/names";
 import { calledKey } from "../wire/object-ids";
-import { LENIENT, recordedRules, STRICT } from "../wire/rules";
 import { EventType, type HistoryEvent } from "../wire/schema";
 import { encodingOf, take, unpack } from "../wire/values";
 import { PATCH_MARKER } from "./commands";
@@ -39,7 +38,7 @@ function holderOf(run: Run, events: HistoryEvent[]): Holder | undefined {
   if (!key || !served) return undefined;
   const state = grantIn(events);
   if (!state) run.refuse("the call has not got its key: it still waits for that, or its server or namespace has no objects");
-  return new Holder(run, served, key, state.payloads[0]);
+  return new Holder(run, { methods: served.methods, model: served.model.under(run.rules) }, key, state.payloads[0]);
 }
 
 function recordsCommand(event: HistoryEvent, id: string): boolean {
@@ -55,11 +54,13 @@ function recordsCommand(event: HistoryEvent, id: string): boolean {
 /** The code of a workflow task runs before the events that record its rules, its markers and the ids of its steps. */
 function lookAhead(run: Run, events: HistoryEvent[]): void {
   const first = events.find((event) => event.eventType === WORKFLOW_TASK_COMPLETED);
-  const recorded = first && recordedRules(first.workflowTaskCompletedEventAttributes.sdkMetadata.langUsedFlags);
+  const { rules } = run.host.app;
+  const recorded = first && rules.recorded(first.workflowTaskCompletedEventAttributes.sdkMetadata.langUsedFlags);
   if (first && !recorded) throw new UsageError("a newer SDK has written this history: upgrade the package raftoral");
-  run.holder = holderOf(run, events);
   run.isClosed = recorded !== undefined && isOwnEnd(events[events.length - 1]);
-  run.rules = recorded ?? (run.host.app.isStrict || run.holder ? STRICT : LENIENT);
+  run.rules = recorded ?? rules;
+  run.holder = holderOf(run, events);
+  if (run.holder && !recorded) run.rules = rules.withNotes(true);
   if (run.rules.recordsSeen) run.seen = new Seen();
   if (run.rules.followedJoins) run.isRecorded = (id) => events.some((event) => recordsCommand(event, id));
   for (const event of events) {

@@ -2,7 +2,8 @@
 
 import type { CallOptions, Logger, Schema, StartOptions } from "../options";
 import type { Context } from "../types";
-import type { Model } from "../wire/models";
+import type { Model } from "../values/models";
+import type { Rules } from "../values/rules";
 import { decode, type Init } from "../wire/protobuf";
 import type { Payload, Payloads, StartWorkflowExecutionRequest } from "../wire/schema";
 
@@ -44,7 +45,7 @@ export interface Host {
   readonly app: {
     readonly queue: string;
     readonly lease: number;
-    readonly isStrict: boolean;
+    readonly rules: Rules;
     readonly onMaxAttempts: "pause" | "fail";
     readonly classes: ReadonlyMap<string, ServedClass>;
     definition(name: string): Startable;

@@ -5,9 +5,9 @@
 
 import { createHash } from "node:crypto";
 import { StringDecoder } from "node:string_decoder";
+import { withoutNotes } from "../values/rules";
 import { STEP_ID_KEY } from "../wire/names";
 import { encode } from "../wire/protobuf";
-import { withoutNotes } from "../wire/rules";
 import type { Payloads } from "../wire/schema";
 
 // Servers refuse a longer id or name of a step or a timer.

@@ -2,10 +2,10 @@
 
 import { Cancelled, Failed, intended, UsageError } from "../errors";
 import type { Context } from "../types";
+import { failureOf } from "../values/failures";
 import { keyAttribute, storedKey } from "../wire/attributes";
 import { TRACE_HEADER } from "../wire/codec";
 import { lengthOf } from "../wire/durations";
-import { failureOf } from "../wire/failures";
 import { FORMAT_HEADERS } from "../wire/formats";
 import { HELD_HEADER, KEYS_HEADER, SEED_HEADER, SEEN_MARKER, SIGNALS_HEADER, WAIT_MARKER } from "../wire/names";
 import { objectIdOf } from "../wire/object-ids";

@@ -1,7 +1,7 @@
 // Updates, by the messages of Temporal's update protocol.
 
 import { Cancelled, intended, UsageError } from "../errors";
-import { ending, failureOf } from "../wire/failures";
+import { ending, failureOf } from "../values/failures";
 import { decode, encode, type Init } from "../wire/protobuf";
 import type * as api from "../wire/schema";
 import { command } from "./commands";

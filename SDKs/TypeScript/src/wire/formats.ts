@@ -14,8 +14,15 @@ export const WORKER_KEY_SUFFIX = `/${SDK_PREFIX}${NEWEST_FORMAT}`;
 const STRICT_FLAG = 1_000;
 
 export class Format {
+  /** The number and the strictness that these flags record. */
+  static recorded(flags: number[]): [number: Format["number"], isStrict: boolean] | undefined {
+    const [number = 1, ...others] = flags.filter((flag) => flag !== STRICT_FLAG);
+    const isStrict = flags.includes(STRICT_FLAG);
+    return !others.length && (number === 2 || number === 3 || (number === 1 && !isStrict)) ? [number, isStrict] : undefined;
+  }
+
   constructor(
-    private readonly number: 1 | 2 | 3,
+    protected readonly number: 1 | 2 | 3,
     private readonly isStrict: boolean,
   ) {}
 
@@ -24,6 +31,8 @@ export class Format {
 
   /** Notes restore what JSON loses, pins keep what schemas draw, and the errors of schemas have paths. */
   readonly hasNotes = this.number >= 2;
+  /** The nearest format that has notes. */
+  protected readonly notedNumber = this.number === 1 ? 2 : this.number;
   /** Large values move to a store. */
   readonly hasReferences = this.number >= 2;
   /** Markers record draws, signals and waits, a replay ends with a verdict, and a worker can wake the run. */
@@ -46,6 +55,8 @@ export class Format {
   /** A block must use its own context, and the loser of a race must not continue. */
   readonly checksBlocks = this.number >= 3 || this.isStrict;
 
+  /** A `Date`, a `Map`, a `Set` and the instances of a serializer come back. Otherwise a `Date` is text. */
+  readonly keepsTypes = this.number >= 3;
   /** The option `id` decides a step's key. Otherwise all keys go by position. */
   readonly hasStepIds = this.number >= 3;
   /** Keys derive from the seed of the start, if it has one. */

@@ -34,7 +34,8 @@ function culprit(mistake: string): string | undefined {
   const lines = callers();
   const own = lines[0]?.replace(/(worker\/)?[^/]*$/, "");
   // The SDK records what a schema draws while it reads a value.
-  if (lines.some((line) => EXCUSED.test(line) || line.startsWith(`${own}wire/`))) return undefined;
+  if (lines.some((line) => EXCUSED.test(line) || line.startsWith(`${own}wire/`) || line.startsWith(`${own}values/`)))
+    return undefined;
   const isUsers = (line: string): boolean => !line.startsWith(own) && !LIBRARY.test(line);
   const line = lines.find((one) =>
     mistake === CALL ? isUsers(one) : !one.startsWith(`${own}worker/mistakes.`) && !PROXY.test(one),

@@ -4,7 +4,7 @@ import { type CallError, ignore, Mismatch, UsageError } from "../errors";
 import { Feed } from "../replay/feed";
 import { isolated } from "../replay/isolation";
 import { Run } from "../replay/run";
-import { newFailure } from "../wire/failures";
+import { newFailure } from "../values/failures";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import type { Table } from "../wire/tables";

@@ -1,7 +1,7 @@
 // A map in the run that has called it: it divides the items and the slots among batches, and collects the results.
 
+import { failureOf } from "../../values/failures";
 import { duration } from "../../wire/durations";
-import { failureOf } from "../../wire/failures";
 import { MAP_NAME } from "../../wire/names";
 import type { Payloads } from "../../wire/schema";
 import { sizeOf } from "../../wire/values";

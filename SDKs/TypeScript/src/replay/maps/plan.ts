@@ -4,7 +4,6 @@ import { createHash } from "node:crypto";
 import { Mismatch } from "../../errors";
 import { keyAttribute } from "../../wire/attributes";
 import { encode } from "../../wire/protobuf";
-import { LENIENT } from "../../wire/rules";
 import { checkNames } from "../../wire/settings";
 import { put, sizeOf, take } from "../../wire/values";
 import { type Startable, USUAL_LIMITS } from "../host";
@@ -84,9 +83,10 @@ export function planMap(run: Run, fn: Startable, items: Iterable<unknown>, optio
   const { occurrences } = run.ownMaps();
   const whole = createHash("sha256");
   const byteCounts: number[] = [];
+  // A reset can change a run's format, but must not change its keys.
+  const rules = run.rules.withNotes(run.rules.refusesLosses);
   const entries = listed.map((item, index) => {
-    // A reset can change a run's format, but must not change its keys.
-    const input = run.store([item], `the item of ${fn.name}#${index}`, run.rules.hasNotes ? run.rules : LENIENT);
+    const input = run.store([item], `the item of ${fn.name}#${index}`, rules);
     const digest = itemDigest(fn.name, input);
     const count = (occurrences.get(digest) ?? 0) + 1;
     occurrences.set(digest, count);

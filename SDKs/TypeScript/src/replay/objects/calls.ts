@@ -1,12 +1,12 @@
 // The operations by which a run calls and reads objects.
 
 import { RunFailed } from "../../errors";
-import { ending, errorOf } from "../../wire/failures";
-import { isRecord } from "../../wire/json";
-import type { Model } from "../../wire/models";
+import { ending, errorOf } from "../../values/failures";
+import type { Model } from "../../values/models";
+import { isCollection, isRecord } from "../../values/paths";
+import { comparable, LENIENT, type Notes, notesOf, withNotes } from "../../values/rules";
 import { DELAY_HEADER, KEYS_HEADER, METHOD_HEADER, SAGA_HEADER } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
-import { type Notes, notesOf, STRICT, withNotes } from "../../wire/rules";
 import type { Failure, Header, Payloads } from "../../wire/schema";
 import { put, take } from "../../wire/values";
 import type { Callable } from "../host";
@@ -28,14 +28,15 @@ export function isCallable(fn: unknown): fn is Callable {
 
 function withSortedKeys(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withSortedKeys);
+  if (isCollection(value)) return [...value].map((entry) => digestOf([entry])).sort();
   if (!isRecord(value)) return value;
   const keys = Object.keys(value).sort();
   return Object.fromEntries(keys.map((key) => [key, withSortedKeys(value[key])]));
 }
 
 /** Equal arguments make the same call, whatever the order of their keys. */
-function digestOfValues(input: Payloads): string {
-  return digest(STRICT.pack(STRICT.unpackAll(input).map(withSortedKeys), "the input of a call"));
+function digestOf(values: unknown[]): string {
+  return digest(LENIENT.pack(values.map(withSortedKeys), "the input of a call"));
 }
 
 /** It packs the arguments at once, because a compensation begins later. */
@@ -53,8 +54,8 @@ export class PlannedCall {
     args: unknown[],
     readonly purpose: Purpose,
   ) {
-    this.input = fn.inputOf(run.store(args, `the input of ${fn.name}`, STRICT));
-    this.digest = digestOfValues(this.input);
+    this.input = fn.inputOf(run.store(args, `the input of ${fn.name}`, run.rules.withNotes(true)));
+    this.digest = digestOf(this.input.payloads.map(comparable));
     if (fn.chosen.id) this.claim(fn.callFields(fn.chosen.id, this.input));
   }
 
@@ -167,7 +168,7 @@ export class Read extends Step {
     const body = async (): Promise<Found> => {
       const stored = await run.host.client?.readState(model.name, key);
       const { removed, declared } = notesOf(stored);
-      return stored && { state: STRICT.take(stored), removed, declared };
+      return stored && { state: model.take(stored), removed, declared };
     };
     const identity = run.identify(`read ${model.name} ${key}`, undefined, true);
     super(run, identity, `read ${model.name}`, body, { attempts: Infinity, backoffMax: "10s" });

@@ -2,8 +2,8 @@
 
 import { Failed, Unfit, UsageError } from "../../errors";
 import type { Context } from "../../types";
-import { pathText } from "../../wire/json";
-import { droppedNames, isSame, type Loaded, watchUnknown } from "../../wire/models";
+import { droppedNames, isSame, type Loaded, watchUnknown } from "../../values/models";
+import { pathText } from "../../values/paths";
 import { STATE_NAME } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
 import { type Command, EventType, type HistoryEvent, type Payload, type Payloads } from "../../wire/schema";

@@ -1,9 +1,9 @@
 // Keeps the states that a run has seen the same in each replay, although defaults and schemas change with the code.
 
 import { Unfit } from "../../errors";
-import { pathText } from "../../wire/json";
-import { difference, isSame, type Loaded, type Model, unknownPaths, withUnknown } from "../../wire/models";
-import { type Pins, STRICT } from "../../wire/rules";
+import { difference, isSame, type Loaded, type Model, unknownPaths, withUnknown } from "../../values/models";
+import { pathText } from "../../values/paths";
+import type { Pins } from "../../values/rules";
 import type { Payload } from "../../wire/schema";
 import { put, take } from "../../wire/values";
 
@@ -28,7 +28,7 @@ export class Views {
     const { run } = this;
     const seen = model.pack(loaded.value, source);
     if (source && isSame(source, seen)) return;
-    const changed = source && difference(STRICT.take(source), STRICT.take(seen), () => true);
+    const changed = source && difference(model.take(source), model.take(seen), () => true);
     if (changed && run.isReplaying && !run.isClosed) {
       throw new Unfit(
         `the run has seen ${model.what}, whose schema now changes ${pathText(changed)}: ` +

@@ -1,11 +1,11 @@
 // Errors as Temporal's failures, and back.
 
 import { inspect, types } from "node:util";
-import { Failed, Unfit, UsageError } from "../errors";
-import { decode, encode, has, type Init } from "./protobuf";
-import { FORMAT_1, LENIENT } from "./rules";
-import type { Failure, Payloads } from "./schema";
-import { checkSize, sizeOf } from "./values";
+import { Failed, Unfit, Unloadable, UsageError } from "../errors";
+import { decode, encode, has, type Init } from "../wire/protobuf";
+import type { Failure, Payloads } from "../wire/schema";
+import { checkSize, sizeOf } from "../wire/values";
+import { FORMAT_1 } from "./rules";
 
 // The characters of a failure's message, and of its stack. The rest is cut.
 const FAILURE_TEXT_LENGTH_MAX = 8_000;
@@ -34,7 +34,7 @@ export function newFailure(thrown: unknown, run = NO_RUN, depth = 0): Init<Failu
   let details: Payloads | undefined;
   try {
     // To refuse a detail for a lost part would lose all of it.
-    const lenient = run.rules.refusesLosses ? LENIENT : run.rules;
+    const lenient = run.rules.refusesLosses ? run.rules.withNotes(false) : run.rules;
     details = error instanceof Failed ? lenient.pack(error.details, "a detail of a failure") : undefined;
     const room = run.hasStore && run.rules.hasReferences ? STORED_DETAIL_BYTE_COUNT_MAX : DETAIL_BYTE_COUNT_MAX;
     if (details) checkSize(sizeOf(details), "the list of details", room);
@@ -68,7 +68,9 @@ export function errorOf(kind: typeof Failed, subject: string, given: Init<Failur
   let details: unknown[] = [];
   try {
     details = rules.unpackAll(info.details);
-  } catch {
+  } catch (error) {
+    // Code that got no details would take another path than on a worker that has the serializer.
+    if (error instanceof Unloadable && rules !== FORMAT_1) throw error;
     // Without the codec, the message is still of use.
   }
   const error = new kind(cause.message, { type, details });

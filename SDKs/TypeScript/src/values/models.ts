@@ -3,11 +3,11 @@
 import { isDeepStrictEqual } from "node:util";
 import { ignore, Unfit, Unstorable, UsageError } from "../errors";
 import type { Schema, Validation } from "../options";
-import { type Entries, isRecord, type Path, pathText } from "./json";
-import { NOTES_KEY } from "./names";
-import { assigned, type Gap, gapsOf } from "./pins";
-import { issueText, notesOf, STRICT, withNotes } from "./rules";
-import type { Payload } from "./schema";
+import { NOTES_KEY } from "../wire/names";
+import type { Payload } from "../wire/schema";
+import { assigned, type Entries, fieldOf, isCollection, isRecord, type Path, pathText, valueAt } from "./paths";
+import { filled, type Gap, gapsOf } from "./pins";
+import { issueText, notesOf, type Rules, withNotes } from "./rules";
 
 export interface Loaded {
   value: unknown;
@@ -18,14 +18,6 @@ export interface Loaded {
 }
 
 type UnknownFields = Pick<Gap, "path" | "dropped">;
-
-function fieldOf(holder: unknown, key: string | number): unknown {
-  return Object.hasOwn(Object(holder), key) ? (holder as Entries)[key] : undefined;
-}
-
-function valueAt(value: unknown, path: Path): unknown {
-  return path.reduce(fieldOf, value);
-}
 
 function missingPaths(value: unknown, defaults: unknown, path: Path = [], found: Path[] = []): Path[] {
   if (!isRecord(value) || !isRecord(defaults)) return found;
@@ -69,6 +61,8 @@ function unknownFields(input: unknown, defaults: unknown, declared?: Path[], pat
 /** The first path at which two values differ. `mayLack` excuses a field that only one of them has. */
 export function difference(one: unknown, other: unknown, mayLack: (key: string) => boolean): Path | undefined {
   if (Object.is(one, other)) return undefined;
+  if (isCollection(one) && isCollection(other) && one.constructor === other.constructor)
+    return difference([...one], [...other], mayLack);
   const areLists = Array.isArray(one) && Array.isArray(other) && one.length === other.length;
   if (!areLists && !(isRecord(one) && isRecord(other))) return isDeepStrictEqual(one, other) ? undefined : [];
   for (const key of areLists ? one.keys() : Object.keys({ ...(one as Entries), ...(other as Entries) })) {
@@ -106,29 +100,30 @@ export function unknownPaths({ gaps, unknown = gaps }: Loaded, skipsMoved = fals
 /** Puts back what the schema has dropped. There it follows its object through copies, and moves within arrays. */
 export function withUnknown({ value, gaps }: Loaded): unknown {
   let box: Entries = { value };
-  for (const { path, input, dropped } of gaps) {
-    for (const key of dropped) if (key !== "__proto__") box = assigned(box, [...path, key], input[key]);
-  }
+  for (const gap of gaps) for (const key of gap.dropped) if (key !== "__proto__") box = filled(box, gap, key, gap.input[key]);
   return box.value;
 }
 
 function objectsIn(value: unknown): Set<unknown> {
   const found = new Set([value]);
   for (const one of found) {
-    if (isRecord(one) || Array.isArray(one)) for (const part of Object.values(one)) if (typeof part === "object") found.add(part);
+    const parts = isCollection(one) || Array.isArray(one) ? one : isRecord(one) ? Object.values(one) : [];
+    for (const part of parts) if (typeof part === "object") found.add(part);
   }
   return found;
 }
 
 /** Returns what finds an unknown field whose object has been replaced without it. It may or may not belong to the new one. */
 export function watchUnknown({ value, gaps, unknown = gaps }: Loaded): ((changed: unknown) => Path | undefined) | undefined {
-  const owners = unknown.filter((gap) => gap.dropped.length).map((gap) => ({ ...gap, owner: valueAt({ value }, gap.path) }));
+  const lists = new Map<unknown, unknown[]>();
+  const owners = unknown.flatMap((gap) => (gap.dropped.length ? { ...gap, owner: valueAt({ value }, gap.path, lists) } : []));
   if (!owners.length) return undefined;
   const before = objectsIn(value);
   return (changed) => {
     const after = objectsIn(changed);
+    lists.clear();
     for (const { path, dropped, owner } of owners) {
-      const successor = valueAt({ value: changed }, path);
+      const successor = valueAt({ value: changed }, path, lists);
       if (after.has(owner) || !isRecord(successor) || before.has(successor)) continue;
       const lost = dropped.find((key) => !Object.hasOwn(successor, key));
       if (lost !== undefined) return [...path.slice(1), lost];
@@ -143,17 +138,29 @@ export class Model {
 
   constructor(
     readonly name: string,
+    private readonly rules: Rules,
     private readonly initial?: () => unknown,
     readonly schema?: Schema<unknown>,
   ) {}
 
+  /** The model as a run with these rules sees it. */
+  under(rules: Rules): Model {
+    return rules.keepsTypes === this.rules.keepsTypes
+      ? this
+      : new Model(this.name, rules.withNotes(true), this.initial, this.schema);
+  }
+
+  take(stored: Payload): unknown {
+    return this.rules.take(stored);
+  }
+
   put(value: unknown): Payload {
-    return STRICT.pack([value], this.what).payloads[0];
+    return this.rules.pack([value], this.what).payloads[0];
   }
 
   /** A copy, because `initial` may return the same object each time. */
   private defaults(): unknown {
-    return STRICT.take(this.put(this.initial?.()));
+    return this.take(this.put(this.initial?.()));
   }
 
   private validate(value: unknown): Validation<unknown> {
@@ -167,14 +174,14 @@ export class Model {
   read(stored?: Payload): Loaded {
     if (!stored && !this.initial) return { value: undefined, gaps: [] };
     const defaults = this.defaults();
-    const given = stored ? STRICT.take(stored) : defaults;
+    const given = stored ? this.take(stored) : defaults;
     let missing = missingPaths(given, defaults);
     const unknown = this.schema ? undefined : unknownFields(given, defaults, notesOf(stored).declared);
     if (!missing.length && !this.schema) return { value: given, gaps: [], unknown };
     if (stored && missing.length) {
       const { removed = [] } = notesOf(stored);
       // A schema that derives a field from an older one must not find the default in its place.
-      const tried = this.validate(STRICT.take(stored));
+      const tried = this.validate(this.take(stored));
       const isDerived = (path: Path): boolean => !tried.issues && valueAt(tried.value, path) !== undefined;
       missing = missing.filter((path) => !isDerived(path) && !removed.some((one) => isDeepStrictEqual(one, path)));
       for (const path of missing) assigned(given as Entries, path, valueAt(defaults, path));
@@ -182,7 +189,7 @@ export class Model {
     const result = this.validate(given);
     if (result.issues) throw new Unfit(`${this.what} does not fit its schema: ${result.issues.map(issueText).join("; ")}`);
     // A schema may change its argument.
-    const gaps = gapsOf({ value: stored ? STRICT.take(stored) : given }, { value: result.value });
+    const gaps = gapsOf({ value: stored ? this.take(stored) : given }, { value: result.value });
     for (const gap of stored ? gaps : []) {
       this.checkRename(gap, this.schema ? gap.dropped : retiredKeys(gap, defaults, notesOf(stored).declared));
     }
@@ -193,10 +200,10 @@ export class Model {
   private checkRename({ path, input, output, added }: Gap, unknown: string[]): void {
     const isMoved = (from: string, to: string): boolean => Boolean(this.schema) && isDeepStrictEqual(input[from], output[to]);
     const lost = unknown.find((from) => !added.some((to) => isMoved(from, to)));
-    const filled = added.find((to) => !unknown.some((from) => isMoved(from, to)));
-    if (lost === undefined || filled === undefined) return;
+    const gained = added.find((to) => !unknown.some((from) => isMoved(from, to)));
+    if (lost === undefined || gained === undefined) return;
     throw new Unfit(
-      `${this.what} has the unknown field ${pathText([...path.slice(1), lost])}, and lacks '${filled}', as after a rename: ` +
+      `${this.what} has the unknown field ${pathText([...path.slice(1), lost])}, and lacks '${gained}', as after a rename: ` +
         `let a schema move the value, or declare both fields in ${this.schema ? "the schema" : "the initial state"}`,
     );
   }
@@ -215,7 +222,7 @@ export class Model {
     const declared = this.schema ? [] : declaredPaths(value, defaults);
     // Otherwise the next call would take unknown fields for entries.
     if (former && declared.length) {
-      for (const { path, dropped } of unknownFields(STRICT.take(former), defaults, notesOf(former).declared)) {
+      for (const { path, dropped } of unknownFields(this.take(former), defaults, notesOf(former).declared)) {
         for (const key of dropped) if (valueAt({ value }, [...path, key]) !== undefined) declared.push([...path.slice(1), key]);
       }
     }
@@ -232,15 +239,15 @@ export class Model {
     const path = difference(value, withUnknown(this.read(packed)), () => false);
     if (!path) return packed;
     for (const names of [...unknown.map((name) => [name]), unknown]) {
-      const copy = { value: STRICT.take(packed) };
+      const [copy, lists] = [{ value: this.take(packed) }, new Map()];
       for (const gap of this.read(packed).gaps) {
-        for (const key of gap.dropped) if (names.includes(key)) delete (valueAt(copy, gap.path) as Entries)[key];
+        for (const key of gap.dropped) if (names.includes(key)) delete (valueAt(copy, gap.path, lists) as Entries)[key];
       }
       const shorter = this.pack(copy.value, packed);
       if (!difference(value, withUnknown(this.read(shorter)), (key) => names.includes(key))) return shorter;
     }
     throw new Unstorable(
-      `${this.what} cannot be stored: ${pathText(path)} would come back changed. Its schema must restore a value from its JSON`,
+      `${this.what} cannot be stored: ${pathText(path)} would come back changed. Its schema must accept what it has returned, and leave that as it is`,
     );
   }
 }

@@ -4,7 +4,9 @@
 // defaults. If it drops a further key, that field may have been renamed.
 
 import { isDeepStrictEqual, types } from "node:util";
-import { type Entries, type Form, isRecord, type Path, parse, pathText, Writer } from "./json";
+import { type Form, parse, type Serializer } from "./forms";
+import { assigned, type Entries, isCollection, isRecord, type Path, pathText, valueAt } from "./paths";
+import { Writer } from "./writer";
 
 export interface Pin {
   ignored: string[];
@@ -24,6 +26,7 @@ export interface Gap {
 
 export function gapsOf(input: unknown, output: unknown, path: Path = [], gaps: Gap[] = []): Gap[] {
   if (input === output) return gaps;
+  if (isCollection(input) && isCollection(output)) return gapsOf([...input], [...output], path, gaps);
   if (Array.isArray(input) && Array.isArray(output)) {
     for (const [index, item] of input.entries()) gapsOf(item, output[index], [...path, index], gaps);
   } else if (isRecord(input) && isRecord(output)) {
@@ -37,17 +40,18 @@ export function gapsOf(input: unknown, output: unknown, path: Path = [], gaps: G
 
 /** A clock can give the same value twice. */
 function hasTime(value: unknown): boolean {
+  if (isCollection(value)) return hasTime([...value]);
   if (isRecord(value) || Array.isArray(value)) return Object.values(value).some(hasTime);
   return (
     types.isDate(value) || (typeof value === "number" ? value > 1e9 : typeof value === "string" && /^\d{4}-\d\d/.test(value))
   );
 }
 
-function written(value: unknown): Pin["defaults"][string] {
+function written(value: unknown, serializers?: readonly Serializer[]): Pin["defaults"][string] {
   try {
-    const writer = new Writer(true);
-    const text = writer.write(value) ?? "null";
-    return isDeepStrictEqual(parse(text, writer.forms), value) ? [text, writer.forms] : null;
+    const writer = new Writer(serializers);
+    const text = writer.write(value);
+    return isDeepStrictEqual(parse(text, writer.forms, serializers), value) ? [text, writer.forms] : null;
   } catch {
     return null;
   }
@@ -58,24 +62,27 @@ function sharedKey(path: Path): string {
   return JSON.stringify(path.map((step) => (typeof step === "number" ? null : step)));
 }
 
-/** Copies what the schema has frozen along the path. */
-export function assigned(holder: Entries, [key, ...rest]: Path, value: unknown): Entries {
-  const own = Object.isFrozen(holder) ? ((Array.isArray(holder) ? [...holder] : { ...holder }) as Entries) : holder;
-  own[key] = rest.length ? assigned(own[key] as Entries, rest, value) : value;
-  return own;
+/** Sets a field of the gap's object, and returns the box that has it. */
+export function filled(box: Entries, { path, output }: Gap, key: string, value: unknown): Entries {
+  if (Object.isFrozen(output)) return assigned(box, [...path, key], value);
+  output[key] = value;
+  return box;
 }
 
 /** Values stand in a box `{ value }`, because the whole value may be a default. */
 export class Pinning {
+  private readonly lists = new Map<unknown, unknown[]>();
+
   constructor(
     private readonly gaps: Gap[],
     /** What the schema has made of the same data a second time, unless it is asynchronous. */
     private readonly second: unknown,
     private readonly refuse: (problem: string) => never,
+    private readonly serializers?: readonly Serializer[],
   ) {}
 
   private isDrawn({ path, input, output }: Gap, key: string): boolean {
-    const again = [...path, key].reduce<unknown>((holder, step) => (holder as Entries | undefined)?.[step], this.second);
+    const again = valueAt(this.second, [...path, key], this.lists);
     if (typeof output[key] === "function" || Object.values(input).includes(output[key])) return this.differs(output[key], again);
     return hasTime(output[key]) || this.differs(output[key], again);
   }
@@ -102,7 +109,7 @@ export class Pinning {
       const isConstant = column.every(({ value }) => isDeepStrictEqual(value, column[0].value));
       if (this.second !== undefined && !(isComplete && isConstant) && !column.some(({ isDrawn }) => isDrawn)) continue;
       for (const { path, value, isDrawn } of isConstant ? [column[0]] : column) {
-        const stored = written(value);
+        const stored = written(value, this.serializers);
         defaults[isConstant ? shared : JSON.stringify(path)] = stored;
         if (!stored && isDrawn && isComplete) this.refuse(`${pathText(path.slice(1))} has a drawn default that cannot be stored`);
       }
@@ -121,9 +128,9 @@ export class Pinning {
         const stored = pin.defaults[JSON.stringify(path) in pin.defaults ? JSON.stringify(path) : sharedKey(path)];
         const name = pathText(path.slice(1));
         if (stored) {
-          const value = parse(...stored);
+          const value = parse(...stored, this.serializers);
           if (typeof value !== typeof gap.output[key]) this.refuse(`${name} had a default of another type; keep that type`);
-          box = assigned(box, path, value);
+          box = filled(box, gap, key, value);
         } else if (stored === undefined && this.isDrawn(gap, key)) {
           this.refuse(`${name} is new, and each replay would draw another default; give it a constant one`);
         }
@@ -135,8 +142,8 @@ export class Pinning {
   /** A renamed field may also take a key that was dropped, where the run has seen its default. */
   private checkGains({ ignored, absent }: Pin): void {
     const [dropped, added] = [new Set(this.gaps.flatMap((gap) => gap.dropped)), new Set(this.gaps.flatMap((gap) => gap.added))];
-    const [taken, filled] = [ignored.find((key) => !dropped.has(key)), absent.find((key) => !added.has(key))];
-    if (taken && filled) this.refuse(`it now takes '${taken}', where the run saw the default of '${filled}'; keep that field`);
+    const [taken, given] = [ignored.find((key) => !dropped.has(key)), absent.find((key) => !added.has(key))];
+    if (taken && given) this.refuse(`it now takes '${taken}', where the run saw the default of '${given}'; keep that field`);
   }
 
   private checkLost({ path, input, output, added: all }: Gap, key: string, absent: string[]): void {

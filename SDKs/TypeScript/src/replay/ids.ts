@@ -5,7 +5,8 @@
 
 import { createHash } from "node:crypto";
 import { StringDecoder } from "node:string_decoder";
-import { withoutNotes } from "../values/rules";
+import { isCollection, isRecord } from "../values/paths";
+import { LENIENT, withoutNotes } from "../values/rules";
 import { STEP_ID_KEY } from "../wire/names";
 import { encode } from "../wire/protobuf";
 import type { Payloads } from "../wire/schema";
@@ -113,16 +114,24 @@ export function digest(input: Payloads): string {
     .digest("hex");
 }
 
-function sortMembers(_: string, value: unknown): unknown {
-  if (!value || typeof value !== "object" || Array.isArray(value)) return value;
-  return Object.fromEntries(Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1)));
+function withSortedKeys(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withSortedKeys);
+  if (isCollection(value)) return [...value].map((entry) => digestOfValues([entry])).sort();
+  if (!isRecord(value)) return value;
+  const keys = Object.keys(value).sort();
+  return Object.fromEntries(keys.map((key) => [key, withSortedKeys(value[key])]));
+}
+
+/** Equal arguments make the same call, whatever the order of their keys. */
+export function digestOfValues(values: unknown[]): string {
+  return digest(LENIENT.pack(values.map(withSortedKeys), "the input of a call"));
 }
 
 /** A start that a restore has lost gets the same keys when a client repeats it, however that client writes its JSON. */
 export function seededBase(seed: string, type: string, workflowId: string, parts: (string | Buffer)[]): string {
   const hash = createHash("sha256");
   for (const part of parts) {
-    const data = typeof part === "string" ? JSON.stringify(JSON.parse(part), sortMembers) : part;
+    const data = typeof part === "string" ? JSON.stringify(withSortedKeys(JSON.parse(part))) : part;
     hash.update(Buffer.byteLength(data).toString(16).padStart(16, "0"), "hex").update(data);
   }
   return uuid5(seed, `${type}\n${workflowId}\n${hash.digest("hex")}`);

@@ -91,7 +91,10 @@ export class Writer {
     if (this.open.includes(value)) throw new TypeError("it is a circular reference. Replace the reference with an id");
     if (this.open.push(value) > VALUE_DEPTH_MAX) this.isDeep = true;
     const prototype = Object.getPrototypeOf(value);
-    const data = prototype === Object.prototype || prototype === Array.prototype ? this.converted(value) : this.instance(value);
+    let data: unknown;
+    if (prototype !== Object.prototype && prototype !== Array.prototype) data = this.instance(value);
+    else if ("toJSON" in value) data = this.converted(value);
+    else data = Array.isArray(value) ? this.array(value, true) : this.record(value as Entries, prototype === Object.prototype);
     this.open.pop();
     return data;
   }
@@ -149,9 +152,9 @@ export class Writer {
     return Array.isArray(data) ? Array.from(data) : { ...data };
   }
 
-  private array(value: unknown[]): unknown[] {
+  private array(value: unknown[], isBare = false): unknown[] {
     const { forms } = this;
-    if (!Array.isArray(Object.getPrototypeOf(value))) this.loseClass(value, "an array");
+    if (!isBare && !Array.isArray(Object.getPrototypeOf(value))) this.loseClass(value, "an array");
     let data = value;
     // Where the forms of the former item begin.
     let former = forms.length;
@@ -189,9 +192,9 @@ export class Writer {
     return true;
   }
 
-  private record(value: Entries): Entries {
+  private record(value: Entries, isBare = false): Entries {
     const symbols = Object.getOwnPropertySymbols(value);
-    if (symbols.length || Object.getPrototypeOf(value) !== Object.prototype) {
+    if (symbols.length || !isBare) {
       const kind = Object.prototype.toString.call(value).slice(8, -1);
       if (kind !== "Object") throw new TypeError(`JSON has no ${kind}. Convert it to a JSON type, or add an app.serializer`);
       if (!isRecord(value as unknown)) this.loseClass(value, "a plain object");

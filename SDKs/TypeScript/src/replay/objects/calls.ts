@@ -3,14 +3,13 @@
 import { RunFailed } from "../../errors";
 import { ending, errorOf } from "../../values/failures";
 import type { Model } from "../../values/models";
-import { isCollection, isRecord } from "../../values/paths";
-import { comparable, LENIENT, type Notes, notesOf, withNotes } from "../../values/rules";
+import { comparable, type Notes, notesOf, withNotes } from "../../values/rules";
 import { DELAY_HEADER, KEYS_HEADER, METHOD_HEADER, SAGA_HEADER } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
 import type { Failure, Header, Payloads } from "../../wire/schema";
 import { put, take } from "../../wire/values";
 import type { Callable } from "../host";
-import { digest, storable, uuid5 } from "../ids";
+import { digestOfValues, storable, uuid5 } from "../ids";
 import type { Start } from "../maps/messages";
 import type { Cancellation } from "../operation";
 import { Child, delayOf, Step } from "../operations";
@@ -24,19 +23,6 @@ type Purpose = "await" | "start" | "undo";
 /** A bundle may have two copies of this package, so the class does not decide. */
 export function isCallable(fn: unknown): fn is Callable {
   return typeof (fn as Callable | undefined)?.objectId === "string";
-}
-
-function withSortedKeys(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(withSortedKeys);
-  if (isCollection(value)) return [...value].map((entry) => digestOf([entry])).sort();
-  if (!isRecord(value)) return value;
-  const keys = Object.keys(value).sort();
-  return Object.fromEntries(keys.map((key) => [key, withSortedKeys(value[key])]));
-}
-
-/** Equal arguments make the same call, whatever the order of their keys. */
-function digestOf(values: unknown[]): string {
-  return digest(LENIENT.pack(values.map(withSortedKeys), "the input of a call"));
 }
 
 /** It packs the arguments at once, because a compensation begins later. */
@@ -55,7 +41,7 @@ export class PlannedCall {
     readonly purpose: Purpose,
   ) {
     this.input = fn.inputOf(run.store(args, `the input of ${fn.name}`, run.rules.withNotes(true)));
-    this.digest = digestOf(this.input.payloads.map(comparable));
+    this.digest = digestOfValues(this.input.payloads.map(comparable));
     if (fn.chosen.id) this.claim(fn.callFields(fn.chosen.id, this.input));
   }
 

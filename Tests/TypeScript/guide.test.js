@@ -271,3 +271,10 @@ test("runs are listed, answered and scheduled", { timeout: PATIENCE }, async (t)
   await runs.unsubscribe("ada");
   equal(effects()[0], "mailed a report for bob");
 });
+
+test("values", async (t) => {
+  const { app, Money, quote } = example("values");
+  await served(t, app);
+  const { total, at } = await result(quote, 2);
+  equal([total, at instanceof Date], [new Money(900), true]);
+});

@@ -3,7 +3,8 @@
 const { deepStrictEqual: equal, match, notEqual, ok, rejects, throws } = require("node:assert");
 const { randomUUID } = require("node:crypto");
 const { test } = require("node:test");
-const { App, Failed } = require("raftoral");
+const { App, Failed, IdInUse } = require("raftoral");
+const { serve } = require("raftoral/testing");
 const { OneRun } = require("./one_run");
 const { FORMAT_2, STRICT } = require("./rules");
 
@@ -185,4 +186,24 @@ test("the id of a call ignores the order of keys and items, and sees private fie
   equal(await idOf(new Map(entries)), await idOf(new Map(Object.entries({ b: { d: 2, c: 1 }, a: new Set([2, 1]) }))));
   equal(await idOf(DAY), await idOf(DAY.toJSON()));
   notEqual(await idOf(new Money(1)), await idOf(new Money(2)));
+});
+
+test("a state keeps its types for methods, runs and clients, and an id tells instances apart", async (context) => {
+  const app = appOf(undefined, [Money, MONEY]);
+  const boxes = app.object("Box", () => ({ paid: new Map() }));
+  const body = async (ctx, day, money) => ctx.state.paid.set(day, new Set([money])).size;
+  const pay = boxes.method("pay", body);
+  const checked = boxes.method("checked", (ctx, money) => body(ctx, DAY, money), { schema: schemaOf((same) => same) });
+  const read = app.function("read", (ctx) => ctx.read(boxes, "a"));
+  context.after((await serve(app)).close);
+  const first = pay.of("a").options({ id: "first" });
+  equal([await first.call(DAY, new Money(1)), await first.call(DAY.toJSON(), new Money(1))], [1, 1]);
+  await rejects(first.call(DAY, new Money(2)), IdInUse);
+  const second = checked.of("a").options({ id: "second" });
+  equal(await second.call(new Money(2)), 2);
+  await rejects(second.call(new Money(3)), IdInUse);
+  for (const { paid } of [await boxes.read("a"), await (await read.start()).result()]) {
+    const entries = [...paid].flatMap(([day, [money]]) => [day, money.cents]);
+    equal(entries, [DAY, 1, DAY, 2]);
+  }
 });

@@ -94,6 +94,7 @@ class PythonAPI:
         for each in self.modules[module]:
             if isinstance(each, ast.ImportFrom) and each.level and each.module:
                 source = module.parents[each.level - 1] / f"{each.module.replace('.', '/')}.py"
+                source = source if source in self.modules else source.with_suffix("") / "__init__.py"
                 for alias in each.names:
                     if alias.name == "*" and (found := self.resolve(source, name)):
                         return found

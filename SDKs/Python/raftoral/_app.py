@@ -23,7 +23,7 @@ from ._replay.context import Context
 from ._replay.definitions import KeyFunction, StartOptions
 from ._replay.loop import RunLoop
 from ._replay.options import check_choice
-from ._values import Attributes
+from ._values import Attributes, Serializer, register
 from ._wire.messages import Duration, seconds
 from ._wire.references import STORE_LEASE_SECONDS
 from ._wire.settings import ConnectOptions, Settings, check_names
@@ -218,6 +218,18 @@ class App:
     def remote_object(self, name: str, *, queue: str, type: Any = Any) -> ObjectClass[Any]:
         """Declares a class of objects that another app runs. Without the `type` of its state, a new key reads as None."""
         return ObjectClass(self, name, type, queue)
+
+    def serializer(
+        self, cls: type[S], *, dump: Callable[[S], Any], load: Callable[[Any, type[S]], S], name: str | None = None,
+        equal: Callable[[S, S], bool] | None = None,
+    ) -> None:  # fmt: skip
+        """Makes `cls` and its subclasses storable in this process: `app.serializer(Money, dump=str, load=lambda text, cls: cls(text))`.
+
+        `dump` gives any storable value, and `load` gets it back with the class to make. Both must be pure. A value is refused unless it
+        comes back equal, which `equal` decides if it is given. `name` is stored with each value, and defaults to that of the class.
+        Raises `UsageError` if the class or the name has another serializer.
+        """
+        register(Serializer(cls.__name__ if name is None else name, cls, dump, load, equal))
 
     def step_queue(
         self, name: str, *, limit: int | None = None, limit_per_key: int | None = None, rate: float | None = None,

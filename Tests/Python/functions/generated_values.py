@@ -15,7 +15,10 @@ from typing import Annotated, Any, Literal, NamedTuple, Union
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
+import attrs
+import msgspec
 import pydantic
+import raftoral
 import sqlmodel
 from hypothesis import strategies as st
 from typing_extensions import TypedDict
@@ -30,6 +33,22 @@ class Row(sqlmodel.SQLModel, table=True):
     id: UUID = sqlmodel.Field(primary_key=True)
     price: Decimal
     day: date | None = None
+
+
+class Money:
+    """It has neither fields nor an equality."""
+
+    def __init__(self, amount):
+        self.amount = amount
+
+    def __repr__(self):
+        return f"{type(self).__name__}({self.amount!r})"
+
+
+class Fee(Money): ...
+
+
+raftoral.App("values").serializer(Money, name="generated", dump=lambda one: [one.amount], load=lambda data, cls: cls(*data))
 
 
 class Typed(NamedTuple):
@@ -47,13 +66,14 @@ KEYS = [
     Typed(tuple[int, date], st.tuples(st.integers(), st.dates())),
 ]  # fmt: skip
 LEAVES = [
-    *KEYS, Typed(float, st.floats()), Typed(bytes, st.binary(max_size=3)), Typed(type(None), st.none()),
+    *KEYS, Typed(float, st.floats()), Typed(float | None, st.none() | st.floats(1, 2)), Typed(bytes, st.binary(max_size=3)), Typed(type(None), st.none()),
     Typed(datetime, st.datetimes(timezones=ZONES)), Typed(time, st.times()), Typed(timedelta, st.timedeltas()),
     Typed(pydantic.AwareDatetime, st.datetimes(timezones=st.just(ZoneInfo("Asia/Tokyo")))),
     Typed(pathlib.Path, st.just(pathlib.Path("a/1"))), Typed(Fraction, st.just(Fraction(1, 3))),
     Typed(IPv4Address, st.just(IPv4Address("127.0.0.1"))), Typed(Literal["1", 2], st.sampled_from(["1", 2])),
     Typed(Annotated[int, pydantic.Field(gt=0)], st.integers(1)),
     Typed(Right, st.integers(0, 7).map(Right)), Typed(pydantic.PastDate, st.dates(max_value=date(2001, 2, 3))),
+    Typed(Money, DECIMALS.map(Money)), Typed(Fee, st.binary(max_size=2).map(Fee)),
     Typed(Row, st.builds(lambda id, price, day: Row(id=id, price=price, **day), st.uuids(), DECIMALS, st.fixed_dictionaries({}, optional={"day": st.dates()}))),
 ]  # fmt: skip
 CONFIGS = [{}, {"frozen": True, "extra": "forbid"}, {"alias_generator": str.upper, "serialize_by_alias": True, "validate_by_name": True}, {"strict": True}]
@@ -65,10 +85,11 @@ def record(kind, fields, config):
     if kind == "model":
         # A second validation would change `cents`.
         more = {"note": (str | None, None), "cents": (Annotated[int, pydantic.AfterValidator(lambda euros: euros * 100)], 0)}
-        cls = pydantic.create_model(name, __config__=config, **{key: (hint, ...) for key, hint in hints.items()}, **more)
+        cls = pydantic.create_model(name, __config__=config | {"arbitrary_types_allowed": True}, **{key: (hint, ...) for key, hint in hints.items()}, **more)
         given = st.sampled_from([{}, {"note": None}, {"cents": 3}])
         return Typed(cls, st.builds(lambda items, others: cls.model_construct(**items, **others), entries, given))
     makers = {"dataclass": dataclasses.make_dataclass, "tuple": NamedTuple, "dict": lambda name, items: TypedDict(name, dict(items))}
+    makers |= {"attrs": lambda name, items: attrs.make_class(name, {key: attrs.field(type=hint) for key, hint in items}, slots=True), "struct": msgspec.defstruct}
     cls = makers[kind](name, list(hints.items()))
     return Typed(cls, entries.map(lambda items: cls(**items)))
 
@@ -97,7 +118,7 @@ def typed(draw, depth=3):
         return either(first, second)
     if kind == "pair":
         return Typed(tuple[first.hint, second.hint], st.tuples(first.values, second.values))
-    kinds, fields = st.sampled_from(["model", "dataclass", "tuple", "dict"]), {"a": first, "b": second}
+    kinds, fields = st.sampled_from(["model", "dataclass", "tuple", "dict", "attrs", "struct"]), {"a": first, "b": second}
     return either(*(record(draw(kinds), fields, draw(st.sampled_from(CONFIGS))) for _ in range(1 + (kind == "twins"))))
 
 
@@ -107,6 +128,8 @@ def portrait(value):
         parts = [sorted(value.model_fields_set), *(getattr(value, name) for name in type(value).model_fields)]
     elif dataclasses.is_dataclass(value):
         parts = [getattr(value, field.name) for field in dataclasses.fields(value)]
+    elif attrs.has(type(value)) or isinstance(value, msgspec.Struct):
+        parts = [value.a, value.b]
     elif isinstance(value, dict):
         parts = value.items()
     elif isinstance(value, set | frozenset):

@@ -16,7 +16,8 @@ from unittest import mock
 
 import pytest
 import raftoral
-from guide import changes, messages, objects, parallel, production, runs, sagas, steps, streams
+from google.protobuf.duration_pb2 import Duration
+from guide import changes, messages, objects, parallel, production, runs, sagas, steps, streams, values
 from guide.services import RateResponse, bank, journal, model, warehouse
 from raftoral.testing import serve, serve_blocking
 
@@ -331,3 +332,10 @@ async def test_runs_are_listed_answered_and_scheduled() -> None:
             await runs.set_vacation("ada", is_away)
         await runs.unsubscribe("ada")
     assert set(effects()) == {"mailed a report for bob"}
+
+
+@in_event_loop
+async def test_messages_arrays_and_frames_come_back() -> None:
+    async with serve(values.app):
+        frame = await (await values.report.start(Duration(seconds=3))).result()
+        assert list(frame["load"]) == [0, 1, 2] and frame["load"].dtype == "float32"

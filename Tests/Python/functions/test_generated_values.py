@@ -1,13 +1,16 @@
 """Guarantee 14 for random types and values: each comes back as it was stored, within a language and through the other one."""
 
+import collections
 import contextlib
 import dataclasses
+import itertools
 import json
 import random
 import subprocess
 import tempfile
 import uuid
 from typing import Any
+from unittest import mock
 
 import hypothesis
 import pydantic
@@ -15,7 +18,12 @@ import pytest
 from hypothesis import strategies as st
 from raftoral._errors import Unfit, Unstorable
 from raftoral._values.rules import FORMAT_1, FORMAT_2, LENIENT, STRICT, UNKNOWN
+from raftoral._values.stored import columns, notes
+from raftoral._values.stored.hints import hint_of
+from raftoral._values.stored.records import MISSING
+from raftoral._values.stored.shapes import Problem
 from raftoral._wire import schema as pb
+from raftoral._wire.names import NOTES_KEY
 
 from functions.generated_values import TEXTS, History, portrait, typed
 from functions.sites import IS_LONG, node_command
@@ -51,6 +59,40 @@ def check_round_trips(*each_rules):
 def test_a_python_value_comes_back_as_it_was_stored(caplog):
     check_round_trips(LENIENT, STRICT)
     assert not caplog.records
+
+
+def test_the_short_way_accepts_only_what_the_long_way_gives_alike():
+    counts = collections.Counter()
+
+    def check(data):
+        (hint, values), (other, others) = data.draw(typed()), data.draw(typed(1))
+        rows = [data.draw(values) for _ in range(3)]
+        mixed = [*rows, data.draw(others)]
+        cases = [(rows[0], hint), (rows[0], other), (rows, list[hint]), (mixed, list[hint]), (mixed, list[hint | other]), (rows, Any), (rows, None)]
+        # Nothing has validated these fields.
+        box = pydantic.create_model("Box", __config__={"arbitrary_types_allowed": True}, a=hint, b=(float, 0))
+        cases += [([box.model_construct(a=one) for one in items], list[box]) for items in (rows, mixed)]
+        for (value, source), rules in itertools.product(cases, [STRICT, LENIENT]):
+            declared, is_strict = source and hint_of(source), rules is STRICT
+            short = notes.write_short(value, declared, is_strict)
+            try:
+                stored = notes.write(value, declared, is_strict)
+            except Problem:
+                assert not short
+                continue
+            if short:
+                assert short == stored
+            counts["written", bool(short)] += 1
+            for reader in source or list[hint], list[other], other:
+                if (stored.notes or hint_of(reader).is_json) and (read := columns.read(stored.data, stored.notes, hint_of(reader), is_strict)) is not MISSING:
+                    payload = pb.Payload(data=stored.data, metadata={"encoding": b"json/plain", NOTES_KEY: stored.notes})
+                    with mock.patch.object(columns, "read", return_value=MISSING):
+                        assert portrait(rules.take(payload, reader, "it", history := History(), "it", True, True)) == portrait(read)
+                    assert not history.markers
+                    counts["read", True] += 1
+
+    for_all(st.data(), 100, check)
+    assert len(counts) == 3 and min(counts.values()) > 100, counts
 
 
 def test_the_judge_finds_the_wrong_results_of_format_1():

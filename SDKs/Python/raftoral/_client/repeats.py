@@ -28,6 +28,9 @@ def _are_equal(function: Target, one: pb.Payload, other: pb.Payload) -> bool:
         return one == other
     if None in (classes := [_classes(one), _classes(other)]):
         return bool(values.take(one) == values.take(other))
+    # The equality of a class with a serializer may leave out a part, or go by item.
+    if any(b'"serialized",' in payload.metadata[NOTES_KEY] for payload in (one, other)):
+        return classes[0] == classes[1] and bool(values.take(one) == values.take(other))
     return classes[0] == classes[1] and bool(function._rules.take(one, Any, _WHAT) == function._rules.take(other, Any, _WHAT))
 
 
@@ -44,7 +47,8 @@ def _arguments(function: Target, packed: pb.Payloads) -> dict[str, Any]:
 
 
 def _is_same_input(function: Target, first: pb.Payloads, given: pb.Payloads) -> bool:
-    if first != given and not function._is_remote:
+    is_serialized = any(b'"serialized",' in payload.metadata.get(NOTES_KEY, b"") for payload in given.payloads)
+    if first != given and not function._is_remote and not is_serialized:
         # Only the worker must be able to evaluate the hints, and the first input need not fit them.
         with contextlib.suppress(UsageError, TypeError, ValueError):
             return _arguments(function, first) == _arguments(function, given)

@@ -14,6 +14,8 @@ from types import FunctionType, MethodType, NoneType
 from typing import Any, cast
 from uuid import UUID
 
+from .._values import record_of
+
 # The values that a digest covers: in all, and of one collection or model.
 VALUE_COUNT_MAX = 128
 MEMBER_COUNT_MAX = 32
@@ -90,6 +92,8 @@ def _reader(kind: Any, is_lenient: bool) -> Callable[[Any], Iterable[object]]:
     fields = {one.name: one for one in declared} or getattr(kind, "model_fields", {})
     # A field that is hidden from `repr` may be a secret.
     defaults = {name: getattr(one, "default", None) for name, one in fields.items() if one.repr}
+    if hasattr(kind, "__struct_fields__") and is_lenient and (record := record_of(kind)):
+        fields = defaults = {name: field.default for name, field in record.fields.items()}
     if fields and is_lenient:
         return functools.partial(_set_fields, defaults)
     return functools.partial(_attributes, list(defaults) if fields else ["id"])

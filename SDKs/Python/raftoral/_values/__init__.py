@@ -17,10 +17,11 @@ from .attributes import (
 )
 from .failures import detail_room, ending, error_of, failure_of, is_own_file, new_failure
 from .plain import ANSWER_NOTE, KEYWORDS_ENCODING, Parameters, from_json, pack, put, put_json, take, to_json, unpack
-from .rules import FORMAT_1, LENIENT, STRICT, UNKNOWN, Rules, admits, digest, recorded_rules
+from .rules import FORMAT_1, LENIENT, STRICT, UNKNOWN, Rules, admits, digest, recorded_rules, register
 from .sets import canonical
 from .states import STATE_BYTE_COUNT_MAX, StateType
 from .stored.annotations import annotations, resolved, signature, unwrapped
 from .stored.labels import labels_of
 from .stored.records import MISSING, Record, record_of
+from .stored.serializers import Serializer
 from .stored.unknown import UnknownFields

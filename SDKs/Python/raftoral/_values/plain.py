@@ -3,6 +3,7 @@
 This is all of history format 1, and serves the SDK's own values. Pydantic converts all but JSON's own types.
 """
 
+import contextlib
 import functools
 import inspect
 import json
@@ -11,10 +12,13 @@ import typing
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import Any
 
+import pydantic_core
+
 from .._errors import Unstorable, UsageError
 from .._wire import schema as pb
 from .._wire.names import REFERENCE_ENCODING
 from .stored.annotations import annotations, resolved, signature, unwrapped
+from .stored.records import within
 
 # Marks None or bytes that answer a paused step. Unlike those that its body returns, they must fit its type hint.
 ANSWER_NOTE = b'"answer":true'
@@ -22,37 +26,33 @@ ANSWER_NOTE = b'"answer":true'
 KEYWORDS_ENCODING = b"raftoral/keywords"
 _JSON_LABEL = pb.Payload(metadata={"encoding": b"json/plain"}).SerializeToString()
 JSON_TYPES = {int, float, str, bool, list, dict, type(None)}
-JSON_REMEDY = "Convert it to a JSON type, a dataclass or a pydantic model"
+JSON_REMEDY = "Convert it to a JSON type, a dataclass or a pydantic model, or give its class a serializer"
 CODEC_REMEDY = "pass the codec that wrote it as the option `codec` of connect or serve"
 
 
 def jsonable(value: object) -> Any:
-    from pydantic_core import to_jsonable_python
-
     # An alias may hold for only one direction, whereas a name holds for both.
-    converted = to_jsonable_python(value, by_alias=False, round_trip=True)
+    converted = pydantic_core.to_jsonable_python(value, by_alias=False, round_trip=True)
     check_secret(value, converted)
     return converted
 
 
 def check_secret(value: object, converted: object) -> None:
-    if "'**********'" in repr(converted) and "Secret" in repr(value):
-        raise ValueError("pydantic would replace its secret by asterisks; read secrets within the step that needs them")
+    """A serializer of its field may have revealed a secret, and then its mask is absent."""
+    for part in within(value):
+        if hasattr(type(part), "get_secret_value") and (mask := pydantic_core.to_jsonable_python(part)) and repr(mask) in repr(converted):
+            raise ValueError("pydantic would replace its secret by asterisks; read secrets within the step that needs them")
 
 
 _to_json = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan=False, default=jsonable).encode
-_json_prefix = json.JSONDecoder().raw_decode
 
 
 def from_json(data: bytes) -> Any:
-    """`json.loads` spends more time on the whitespace around a small value than on the value, and SDKs write none."""
     try:
-        value, end = _json_prefix(text := data.decode())
-        if end == len(text):
-            return value
+        return pydantic_core.from_json(data, cache_strings="keys")
     except ValueError:
-        pass
-    return json.loads(data.decode())
+        # Pydantic reads neither lone surrogates nor more than 200 levels.
+        return json.loads(data.decode())
 
 
 def to_json(value: object) -> bytes:
@@ -60,6 +60,9 @@ def to_json(value: object) -> bytes:
         # For all but a string, `json` first builds an encoder.
         if type(value) is int:
             return b"%d" % value
+        if type(value) is str:
+            with contextlib.suppress(ValueError):
+                return pydantic_core.to_json(value)
         try:
             text = _to_json(value)
         except TypeError:

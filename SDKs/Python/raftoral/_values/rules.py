@@ -3,8 +3,8 @@
 import contextlib
 import copy
 import functools
+import gc
 import hashlib
-import json
 import types
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol
@@ -16,17 +16,21 @@ from .._wire.names import NOTES_KEY, SEALED_NOTES_KEY
 from . import plain
 from .plain import Parameters
 from .sets import HAS_FIXED_SEED, with_sorted_sets
-from .stored import notes
+from .stored import columns, notes
 from .stored.annotations import annotations, unwrapped
 from .stored.gaps import records_in
-from .stored.hints import ANY, Hint, hint_of
+from .stored.hints import ANY, Hint, forget_hints, hint_of
 from .stored.notes import copy_of
 from .stored.pins import Pin
+from .stored.records import MISSING, forget_records
 from .stored.results import call_hint
-from .stored.shapes import ATOMS, Problem, TooDeep, ValidatorBug
+from .stored.serializers import BY_CLASS, RESERVED_NAMES, Serializer
+from .stored.shapes import ATOMS, MAPPINGS, SCALAR_KINDS, SEQUENCES, Problem, TooDeep, ValidatorBug
 
 # The hint of a value whose reader names the type.
 UNKNOWN: Any = object()
+# While a larger value is read, the garbage collector pauses. Otherwise it ages the new objects, and full collections take half the time.
+_COLLECTED_BYTE_COUNT_MAX = 16_384
 
 
 class Pins(Protocol):
@@ -51,7 +55,7 @@ def _readable(source: Any, what: str) -> Hint:
             return hint
     except NameError as error:
         raise UsageError(f"the type hint of {what} is needed at run time, but {error}: import it in its module") from None
-    remedy = "use a JSON type, a dataclass or a pydantic model, and name its class"
+    remedy = "use a JSON type, a dataclass or a pydantic model, and name its class, or give the class a serializer with app.serializer"
     for owner in hint.records:
         for name, field in owner.fields.items():
             if not owner.is_readable and not field.is_readable:
@@ -65,6 +69,19 @@ def admits(source: Any, value: object, what: str) -> bool:
         return True
     hint = _readable(source, what)
     return hint.admits_any or value in hint.literals or any(one.admits(type(value)) for one in hint.bare_members)
+
+
+def register(serializer: Serializer) -> None:
+    name, cls = serializer[:2]
+    if any(issubclass(own, cls) for own in (*ATOMS, *SCALAR_KINDS, *SEQUENCES.values(), *MAPPINGS.values())):
+        raise UsageError(f"{cls.__name__} covers types that the SDK stores by itself: give the serializer to a class of your own")
+    if not name or name in RESERVED_NAMES:
+        raise UsageError(f"a serializer cannot have the name {name!r}: give it another `name`")
+    if other := next((one for one in BY_CLASS.values() if (one.name == name or one.cls is cls) and one != serializer), None):
+        raise UsageError(f"this process has the serializer {other.name!r} for {other.cls.__name__}: register each class and name once")
+    BY_CLASS[cls] = serializer
+    forget_records()
+    forget_hints()
 
 
 def _known(hint_of_parameter: Callable[[Any], Any], parameter: int | str) -> Any:
@@ -104,7 +121,8 @@ class Rules(Format):
             return b""
         declared = None if hint is UNKNOWN else ANY if hint is None or hint is type(None) else hint_of(hint)
         try:
-            stored = notes.write(value, declared, self.refuses_losses, self.sorts_sets, self.normalizes_fields)
+            short = None if self.normalizes_fields else notes.write_short(value, declared, self.refuses_losses, self.sorts_sets)
+            stored = short or notes.write(value, declared, self.refuses_losses, self.sorts_sets, self.normalizes_fields)
         except Problem as problem:
             remedy = problem.remedy if isinstance(problem, TooDeep) else plain.JSON_REMEDY
             raise Unstorable(f"{what} cannot be stored: {problem}. {remedy}") from None
@@ -157,22 +175,28 @@ class Rules(Format):
                 reason = f"the step was completed with {type(answer).__name__}, but returns {_readable(hint, what)}"
                 raise Unfit(f"{what} does not fit its type hint: {reason}")
             return plain.take(payload, hint)
-        noted = b""
+        text, noted = payload.data, b""
         if len(metadata) > 1:
             if SEALED_NOTES_KEY in metadata:
                 raise UsageError(f"cannot decode {what}: {plain.CODEC_REMEDY}")
             noted = metadata.get(NOTES_KEY, b"")
+        if pauses_collector := len(text) > _COLLECTED_BYTE_COUNT_MAX and gc.isenabled():
+            gc.disable()
         try:
             if not noted and (hint is Any or type(hint) is type and hint in plain.JSON_TYPES):
-                value = plain.from_json(payload.data)
+                value = plain.from_json(text)
                 if hint is Any or type(value) is hint:
                     return value
             declared = _readable(hint, what)
+            if noted:
+                text, noted = notes.translated(text, noted, self.has_dates)
+            if (noted or declared.is_json) and (value := columns.read(text, noted, declared, self.refuses_losses)) is not MISSING:
+                return value
             try:
-                value, reader = notes.read(payload.data, noted, declared, self.refuses_losses, is_own)
+                value, reader = notes.read(text, noted, declared, self.refuses_losses, is_own)
             except Problem:
                 copy = (_recorded(pins, key) or {}).get("accepted")
-                accepted = declared.may_expire and notes.read_accepted(payload.data, noted, declared, self.refuses_losses, copy, is_step)
+                accepted = declared.may_expire and notes.read_accepted(text, noted, declared, self.refuses_losses, copy, is_step)
                 if not accepted:
                     raise
                 value, reader = accepted
@@ -186,13 +210,16 @@ class Rules(Format):
             if needs_copy or (reader.conversion_count or reader.incomplete) and has_names:
                 pin = Pin(_recorded(pins, key), reader, self.checks_changes)
                 if needs_copy and pins and pin.is_first:
-                    pin.accepted = copy_of(value, payload.data, declared, self.refuses_losses)
-                self._settle(value, json.loads(payload.data), declared, pin, pins, key)
+                    pin.accepted = copy_of(value, text, declared, self.refuses_losses)
+                self._settle(value, plain.from_json(text), declared, pin, pins, key)
             return value
         except ValidatorBug as problem:
             raise UsageError(f"{what} cannot be read: {problem}. Fix the validator, or let it raise ValueError") from None
         except (Problem, ValueError, RecursionError) as problem:
             raise Unfit(f"{what} does not fit its type hint: {problem}") from None
+        finally:
+            if pauses_collector:
+                gc.enable()
 
     def _settle(self, value: Any, data: Any, hint: Hint, pin: Pin, pins: Pins | None, key: str) -> None:
         if self.checks_changes and hint.has_labels:

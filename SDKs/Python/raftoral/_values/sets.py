@@ -2,11 +2,10 @@
 
 import collections
 import contextlib
-import dataclasses
 import json
 import os
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator
 from decimal import Decimal
 from typing import Any
 from uuid import UUID
@@ -14,6 +13,9 @@ from uuid import UUID
 from .._errors import Unstorable
 from .._wire import schema as pb
 from . import plain
+from .stored.records import parts_of
+from .stored.shapes import Problem
+from .stored.writer import Writer
 
 _SEED = "" if sys.flags.ignore_environment else os.environ.get("PYTHONHASHSEED", "").strip()
 # Then release 0.5 has given a set of strings the same digest in each process, without sorting it.
@@ -30,23 +32,14 @@ def _sets_in(root: object) -> Iterator[set[object] | frozenset[object]]:
             yield value
         else:
             seen.add(id(value))
-        pending += _parts(value)
-
-
-def _parts(value: Any) -> list[object]:
-    if isinstance(value, Mapping | Sequence | set | frozenset):
-        return list(value.values() if isinstance(value, Mapping) else value)
-    declared = dataclasses.fields(value) if dataclasses.is_dataclass(value) else getattr(value, "__attrs_attrs__", ())
-    names = [field.name for field in declared] or getattr(type(value), "model_fields", [])
-    extra = getattr(value, "__pydantic_extra__", None) or {}
-    return [*(getattr(value, name, None) for name in names), *extra.values()]
+        pending += parts_of(value)
 
 
 def _has_fixed_hash(value: object) -> bool:
     """Python salts the hashes of strings and bytes (Data model, `object.__hash__`), and so of all that is made of them."""
     if isinstance(value, int | float | Decimal | UUID):
         return True
-    return not isinstance(value, str | bytes) and bool(parts := _parts(value)) and all(map(_has_fixed_hash, parts))
+    return bool(parts := parts_of(value)) and all(map(_has_fixed_hash, parts))
 
 
 def _ordered(node: Any, sets: collections.Counter[str] | None = None) -> Any:
@@ -64,7 +57,15 @@ def _ordered(node: Any, sets: collections.Counter[str] | None = None) -> Any:
 
 
 def _text_of(members: set[object] | frozenset[object]) -> str:
-    return json.dumps(_ordered(json.loads(plain.to_json(list(members)))))
+    try:
+        return json.dumps(_ordered(json.loads(plain.to_json(list(members)))))
+    except Unstorable:
+        # Pydantic knows neither attrs nor serializers. Sets of binary bytes and NaN keep the digests that they have had.
+        with contextlib.suppress(Problem):
+            data, _ = (writer := Writer(may_consume=False)).split(list(members))
+            if all(form[1] == "type" for form in writer.forms):
+                return json.dumps(_ordered(data))
+        raise
 
 
 def canonical(data: bytes, original: object) -> bytes | None:

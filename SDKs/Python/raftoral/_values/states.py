@@ -8,10 +8,12 @@ from .._wire import schema as pb
 from .._wire.names import NOTES_KEY
 from .plain import pack, take
 from .rules import STRICT, Pins, admits
+from .stored import columns
 from .stored.alterations import Alterations
 from .stored.building import problem_of
 from .stored.gaps import REMEDY, retired
 from .stored.hints import hint_of
+from .stored.records import MISSING
 from .stored.shapes import Problem
 from .stored.unknown import REPLAY_REMEDY, UnknownFields
 
@@ -43,6 +45,10 @@ class StateType:
         return payload
 
     def read(self, payload: pb.Payload, pins: Pins | None = None, key: str = "") -> tuple[Any, UnknownFields | None]:
+        # A state with exactly the declared classes and fields is neither altered nor has unknown parts.
+        noted = payload.metadata.get(NOTES_KEY, b"") if payload.metadata.get("encoding") == b"json/plain" else b""
+        if noted and (value := columns.read(payload.data, noted, hint_of(self.hint), True)) is not MISSING:
+            return value, None
         try:
             value = STRICT.take(payload, self.hint, self.what, pins, key)
         except Unfit as error:

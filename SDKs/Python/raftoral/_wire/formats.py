@@ -73,6 +73,8 @@ class Format:
         self.compares_calls = since_3
         # The digest of a step's arguments ignores the order of keys, and defaults that nothing has set.
         self.has_lenient_digests = since_3
+        # A `Date` of TypeScript is read as a time, not as its text.
+        self.has_dates = since_3
         # In development, clocks, random values, I/O and changed arguments stall the run.
         self.checks_mistakes = since_3
 

@@ -14,6 +14,7 @@ from .gaps import retired
 from .hints import hint_of
 from .labels import member_named
 from .records import MISSING, Record, record_of
+from .serializers import serializer_of
 from .shapes import ATOMS, MAPPINGS, PLAIN, SCALARS, SEQUENCES, DictKey, Problem, Shape, spread
 from .writer import Writer
 
@@ -80,7 +81,7 @@ class Alterations:
             return None
         kind, *details = shape = self.table[index]
         record = record_of(type(value))
-        if kind == "custom" or kind == "object" and record and not details[2:]:
+        if kind in ("custom", "serialized") or serializer_of(type(value)) or kind == "object" and record and not details[2:]:
             # Only its validator knows what the data means.
             return None
         if record and record.is_root:

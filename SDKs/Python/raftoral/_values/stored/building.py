@@ -3,6 +3,7 @@
 import contextlib
 import copy
 import functools
+import sys
 from collections import deque
 from collections.abc import Callable, Container, Iterator
 from typing import Any
@@ -10,6 +11,7 @@ from typing import Any
 from ..plain import to_json
 from .hints import Hint
 from .records import CACHED_TYPE_COUNT_MAX, MISSING, Record, record_of
+from .serializers import Serializer
 from .shapes import DictKey, Problem, ValidatorBug
 
 
@@ -48,9 +50,21 @@ def problem_of(error: Exception, hint: Hint, preferred: tuple[str, ...] = ()) ->
     return kind(f"makes {hint} raise {type(error).__name__}: {error}")
 
 
+def loaded(serializer: Serializer, data: Any, cls: type) -> Any:
+    try:
+        return serializer.load(data, cls)
+    except Exception as error:  # noqa: BLE001
+        raise Problem(f"is refused by the serializer {serializer.name!r} ({type(error).__name__}: {error})") from None
+
+
 def validated(hint: Hint, data: Any, value: Any = MISSING) -> Any:
-    """What pydantic makes of the value, or else of its data."""
+    """What pydantic makes of the value, or else of its data. A serializer reads the JSON of other clients."""
     problem = Problem(f"is no {hint}")
+    members = [one for one in hint.bare_members if one.cls is not type(None)]
+    if len(members) == 1 and (serializer := members[0].serializer) and data is not None and type(value) is not members[0].cls:
+        value = loaded(serializer, data if value is MISSING else value, members[0].cls)
+        if not hint.constrained or not hint.adapter:
+            return value
     for member in [hint] if hint.adapter else [member for member in hint.members if member.adapter]:
         try:
             if value is not MISSING:
@@ -106,7 +120,7 @@ def leniently_validated(hint: Hint, items: dict[str, Any], kept: Container[str] 
     """An instance that has also passed those validators of the whole record that accept it."""
     assert hint.record
     value = hint.record.construct(each_validated(hint, items, kept))
-    checks = [hint.cls.__post_init__] if hasattr(hint.cls, "__post_init__") else []
+    checks = [hint.record.initializer] if hint.record.initializer else []
     for check in checks + [one.func for one in hint.record.whole_validators if one.info.mode == "after"]:
         with contextlib.suppress(Exception):
             check(value)
@@ -187,8 +201,11 @@ def _initialized(hint: Hint, data: Any, items: dict[str, Any], entries: Entries,
         if record.is_table:
             return record.cls.model_validate(items)
         value = record.construct({name: item for name, item in items.items() if name in record.fields})
-        if record.has_initializer:
-            value.__post_init__()
+        if record.is_attrs:
+            sys.modules["attr"].validate(value)
+        # That of a struct has run.
+        if record.initializer and not record.is_struct:
+            record.initializer(value)
         return value
     except Exception as error:  # noqa: BLE001
         raise problem_of(error, hint) from None

@@ -4,7 +4,7 @@ import contextlib
 import functools
 import itertools
 from collections import defaultdict, deque
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from datetime import date, datetime, time
 from decimal import Decimal
 from enum import Enum
@@ -13,7 +13,8 @@ from uuid import UUID
 
 from .hints import hint_of
 from .records import MISSING, Record, generic_origin, lineage, record_of
-from .shapes import ATOMS, DictKey, NotStored, Problem, has_zone_rules, is_plain, unboxed
+from .serializers import serializer_of
+from .shapes import ATOMS, DictKey, NotStored, Problem, Unequal, has_zone_rules, is_plain, unboxed
 
 _NUMBERS = (int, float, Decimal)
 _BARE = (*_NUMBERS, str, bool)
@@ -58,6 +59,8 @@ def compare(value: Any, read: Any, converted: Container[object], is_strict: bool
     if cls is not other and generic_origin(cls) is not generic_origin(other):
         if read is MISSING:
             raise NotStored("is not stored")
+        if serializer_of(cls):
+            raise Unequal(f"is of the type {cls.__name__}, and comes back as {other.__name__}")
         if isinstance(value, Iterator) or is_plain(value) and read is not None or cls in (dict, *_COLLECTIONS) and id(read) in converted:
             return
         is_equal = other in _BARE and isinstance(bare := unboxed(value), _BARE) and bare == read
@@ -73,10 +76,42 @@ def compare(value: Any, read: Any, converted: Container[object], is_strict: bool
         try:
             compare(part, read_part, converted, is_strict)
         except Problem as problem:
+            if serializer_of(cls):
+                problem.remedy = Unequal.remedy
             raise problem.within(DictKey(part) if key is DictKey else key) from None
 
 
+def _has_equality(value: object) -> bool:
+    return any("__eq__" in vars(base) for base in type(value).__mro__[:-1])
+
+
+def _held(value: object) -> dict[str, Any]:
+    state: Any = object.__getstate__(value)
+    held = {name: item for part in (state if isinstance(state, tuple) else [state]) for name, item in (part or {}).items()}
+    return {name: item for name, item in held.items() if not isinstance(getattr(type(value), name, None), functools.cached_property)}
+
+
+def _serialized_parts(value: Any, read: Any, equal: Callable[[Any, Any], object] | None) -> Iterable[tuple[object, Any, Any]]:
+    """The equality of a class may leave out attributes. That of arrays and frames goes by item, and overlooks their types."""
+    held = {}
+    if equal:
+        is_equal = equal(value, read)
+    elif hasattr(value, "equals"):
+        is_equal = value.equals(read)
+    elif hasattr(value, "__array_interface__"):
+        is_equal = (value.dtype, value.shape) == (read.dtype, read.shape) and ((value == read) | (value != value) & (read != read)).all()  # noqa: PLR0124
+    else:
+        held = _held(value)
+        is_equal = held and not _has_equality(value) or value == read
+    if not is_equal:
+        raise Unequal("comes back from its serializer as another value")
+    read_held = _held(read) if held else {}
+    return [(name, item, read_held.get(name, MISSING)) for name, item in held.items()]
+
+
 def _parts(value: Any, read: Any, converted: Container[object]) -> Iterable[tuple[object, Any, Any]]:
+    if serializer := serializer_of(type(value)):
+        return _serialized_parts(value, read, serializer.equal)
     if record := record_of(type(value)):
         state, read_state = _state(record, value), _state(record, read)
         if record.is_table and (absent := [name for name in record.fields if state[name] is MISSING]):
@@ -103,7 +138,7 @@ def _parts(value: Any, read: Any, converted: Container[object]) -> Iterable[tupl
         raise Problem("loses its time zone; only a ZoneInfo or a fixed offset is kept")
     if isinstance(value, (float, Decimal, complex)) and str(value) == str(read):
         return ()
-    has_equality = not hasattr(value, "__dict__") or any("__eq__" in vars(base) for base in type(value).__mro__[:-1])
+    has_equality = not hasattr(value, "__dict__") or _has_equality(value)
     is_equal: Any = value is read or (value == read if has_equality else vars(value) == vars(read))
     # Arrays compare item by item.
     if not (is_equal.all() if hasattr(is_equal, "all") else is_equal):

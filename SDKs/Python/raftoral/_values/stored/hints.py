@@ -2,6 +2,7 @@
 
 import collections
 import functools
+import inspect
 import types
 import typing
 from collections.abc import Iterable, Iterator, Mapping
@@ -11,12 +12,14 @@ from typing import Annotated, Any, Literal, Self, TypeVar
 
 from ..plain import JSON_TYPES
 from .records import CACHED_TYPE_COUNT_MAX, Unresolved, class_hints, generic_origin, record_of
+from .serializers import serializer_of
 
 # The parts of one hint that are examined. A generic class that nests itself can have endless ones.
 _PART_COUNT_MAX = 2_000
 _QUALIFIERS = ("Required", "NotRequired", "ReadOnly", "Final")
 # At run time, these constraints of pydantic are classes without instances.
 _TIMES = {"FutureDate": date, "PastDate": date, "FutureDatetime": datetime, "PastDatetime": datetime}
+_COLLECTIONS = collections.deque, collections.OrderedDict, collections.defaultdict, collections.Counter
 UNIONS = (typing.Union, types.UnionType)
 
 
@@ -58,6 +61,9 @@ class Hint:
         self.record = record_of(self.cls) if self.cls else None
         self.is_typed_dict = hasattr(self.cls, "__required_keys__")
         self.is_named_tuple = hasattr(self.cls, "_field_defaults")
+        self.serializer = serializer_of(self.cls) if self.cls else None
+        # A tuple with a hint for each position.
+        self.is_fixed = self.is_named_tuple or self.cls is tuple and bool(self.args) and self.args[-1] is not ...
 
     def __str__(self) -> str:
         return self.source.__name__ if isinstance(self.source, type) else str(self.source)
@@ -105,6 +111,11 @@ class Hint:
         return frozenset(member.cls for member in self.members) & (JSON_TYPES - {list, dict})
 
     @functools.cached_property
+    def sure_atoms(self) -> frozenset[type]:
+        """Those that JSON always holds. It lacks some floats."""
+        return frozenset() if self.constrained else frozenset(JSON_TYPES - {list, dict} if self.is_any else self.atoms) - {float}
+
+    @functools.cached_property
     def constrained(self) -> list["Hint"]:
         return [member for member in self.members if member.origin is Annotated]
 
@@ -132,10 +143,14 @@ class Hint:
     @functools.cached_property
     def parts(self) -> list["Hint"]:
         """The hints of the fields, or of the keys and items."""
-        if self.fields or self.origin is Literal:
+        if self.fields or self.record or self.serializer or self.origin is Literal:
             return list(self.fields.values())
         args = self.args[:1] if self.origin is Annotated else self.args
         return [hint_of(arg) for arg in args if arg is not ...]
+
+    @functools.cached_property
+    def float_positions(self) -> list[int]:
+        return [at for at, part in enumerate(self.parts) if {one.cls for one in part.bare_members} - {type(None)} == {float}]
 
     @functools.cached_property
     def required_keys(self) -> set[str]:
@@ -147,8 +162,7 @@ class Hint:
 
     def items(self, count: int) -> list["Hint"]:
         """The hints of a sequence of `count` items. A tuple's hint may have another number."""
-        is_fixed = self.is_named_tuple or self.cls is tuple and self.args and self.args[-1] is not ...
-        return self.parts if is_fixed else [self.part(0)] * count
+        return self.parts if self.is_fixed else [self.part(0)] * count
 
     def entry(self, key: str) -> "Hint":
         return self.fields.get(key, ANY) if self.is_typed_dict else self.part(1)
@@ -196,18 +210,42 @@ class Hint:
         return any(issubclass(cls, Enum) or hasattr(cls, "_fields") for cls in classes)
 
     @functools.cached_property
-    def may_expire(self) -> bool:
-        """Whether its validation reads the clock, or runs the user's code, which may do so."""
+    def is_json(self) -> bool:
+        """Whether it names only JSON's types, so that pydantic reads what fits it as that was written."""
+        return all(one.is_any or one.cls in JSON_TYPES for hint in self._reachable() for one in hint.members)
+
+    def _schemas(self) -> Iterator[dict[str, Any]]:
+        """The dictionaries within its schema of pydantic-core, but for those that describe serializers."""
         waiting, seen = [self.adapter.core_schema] if self.adapter else [], set()
         for part in waiting:
             if isinstance(part, dict | list | tuple) and id(part) not in seen:
                 seen.add(id(part))
                 waiting += [part[key] for key in part if key != "serialization"] if isinstance(part, dict) else part
-            if isinstance(part, dict):
-                module = getattr(function := part.get("function"), "__module__", None) or ""
-                is_users = callable(function) and not module.startswith("pydantic.")
-                if is_users or any(map(part.get, ("now_op", "post_init", "custom_init"))):
-                    return True
+                if isinstance(part, dict):
+                    yield part
+
+    @functools.cached_property
+    def has_bare_fields(self) -> bool:
+        """Whether an instance of this record is nothing but its fields, and these are written under their names in their standard forms."""
+        if not (record := self.record) or record.is_table or record.is_root or record.has_initializer or record.has_unchecked_rules:
+            return False
+        if not record.is_pydantic:
+            held = (inspect.getattr_static(self.cls, name, None) for name in record.fields)
+            has_descriptor = any(inspect.isdatadescriptor(one) and not inspect.ismemberdescriptor(one) for one in held)
+            return not has_descriptor and (record.is_struct or self.cls.__new__ is object.__new__)
+        settings = {str(key) for part in self._schemas() for key in part if part[key]} - {"serialization_alias"}
+        is_custom = any(key.startswith(("serializ", "ser_json", "json_encoders")) for key in settings)
+        is_custom |= any(part.get("type") == "json" for part in self._schemas())
+        has_own_state = record.is_model and self.cls.__setstate__.__module__ != "pydantic.main"
+        return self.adapter is not None and not (is_custom or has_own_state or record.excluded or record.output_aliases)
+
+    @functools.cached_property
+    def may_expire(self) -> bool:
+        """Whether its validation reads the clock, or runs the user's code, which may do so."""
+        for part in self._schemas():
+            module = getattr(function := part.get("function"), "__module__", None) or ""
+            if callable(function) and not module.startswith("pydantic.") or any(map(part.get, ("now_op", "post_init", "custom_init"))):
+                return True
         return False
 
     @functools.cached_property
@@ -230,8 +268,10 @@ class Hint:
 
     @functools.cached_property
     def reads_json(self) -> bool:
-        """Whether the adapter reads JSON rightly. It leaves the fields of SQLModel's tables as they are."""
-        return self.adapter is not None and not any(one.record and one.record.is_table for one in self.records)
+        """Whether the adapter reads JSON rightly. It leaves the fields of SQLModel's tables as they are, and knows no attrs, msgspec or serializer."""
+        members = [member for hint in self._reachable() for member in hint.bare_members]
+        is_foreign = any(one.serializer or one.record and (one.record.is_table or one.record.is_attrs or one.record.is_struct) for one in members)
+        return self.adapter is not None and not is_foreign
 
     @functools.cached_property
     def is_readable(self) -> bool:
@@ -242,10 +282,10 @@ class Hint:
         if self in outer or self.admits_any or self.literals:
             return True
         for member in self.bare_members:
-            is_container = any(map(member.admits, (list, tuple, set, frozenset, dict, collections.deque, Iterator)))
+            is_container = any(map(member.admits, (list, tuple, set, frozenset, dict, Iterator, *_COLLECTIONS)))
             is_scalar = member.cls and issubclass(member.cls, str | int | float | bytes | bytearray | None)
             is_known = is_container or is_scalar or member.is_named_tuple or member.record
-            if member.record and member.record.is_pydantic:
+            if member.serializer or member.record and member.record.is_pydantic:
                 return True
             if is_known and all(part._is_readable(outer | {self}) for part in member.parts):
                 return True
@@ -263,6 +303,10 @@ def hint_of(source: Any) -> Hint:
         return _cached(source, "" if isinstance(source, type) else repr(source))
     except TypeError:
         return Hint(source)
+
+
+def forget_hints() -> None:
+    _cached.cache_clear()
 
 
 ANY = hint_of(Any)

@@ -1,26 +1,32 @@
 """The notes in a payload's metadata: a JSON object beside the data.
 
-`forms` lists the paths and kinds of what JSON lacks, for all languages. The other keys are Python's: `shapes` and `root`;
+`forms` lists the paths and kinds of what JSON lacks, for all languages. TypeScript lists its times under `dates`.
+The other keys are Python's: `shapes` and `root`;
 `hint`, if the writer had one, is "exact" or "converts"; `rivals` and `loose` are described in `Hint` and `Reader`;
 `derived` names the properties of its classes; `accepted` is a copy of what the hint has converted it to.
 """
 
 import contextlib
+import functools
 import json
+from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from ..._errors import UsageError
 from ..plain import from_json, to_json
+from . import columns
 from .building import problem_of
 from .comparison import compare
 from .hints import ANY, Hint
 from .reader import Reader
-from .records import record_of
-from .shapes import BINARY, ENCODINGS, PLAIN, Problem, is_plain
-from .writer import Writer
+from .records import CACHED_TYPE_COUNT_MAX, MISSING, record_of
+from .shapes import BINARY, ENCODINGS, PLAIN, Problem, Shape, is_plain
+from .writer import Typed, Writer
 
 # A larger copy is not kept, because it counts toward the size of a payload.
 COPY_BYTE_COUNT_MAX = 65_536
+# The notes of a larger value may be large, and take little of its time.
+_CACHED_BYTE_COUNT_MAX = 8_192
 
 
 class Stored(NamedTuple):
@@ -52,25 +58,47 @@ def restore(copy: dict[str, Any], text: bytes, hint: Hint, is_strict: bool) -> t
     return None
 
 
-def write(value: object, hint: Hint | None, is_strict: bool, sorts_sets: bool = False, normalizes: bool = False) -> Stored:
-    """Writes a value, and reads it again to find its loss. Without a hint, the reader is taken to name the value's classes."""
-    if is_plain(value):
-        text = to_json(value)
-        if hint is None or hint.is_any or hint.source is type(value) or _needs_no_notes(value, text, hint):
-            return Stored(text)
-    writer = Writer(normalizes=normalizes, sorts_sets=sorts_sets)
-    data, root = writer.split(value)
-    text = to_json(data)
-    notes: dict[str, Any] = {"shapes": list(writer.table), "root": root}
-    if writer.forms:
-        notes["forms"] = writer.forms
+def _notes(table: list[Shape], root: int, forms: list[Any], classes: tuple[type, ...], hint: Hint | None) -> dict[str, Any]:
+    notes: dict[str, Any] = {"shapes": table, "root": root}
+    if forms:
+        notes["forms"] = forms
     if hint:
         notes["hint"] = "converts"
         if hint.rivals:
             notes["rivals"] = hint.rivals
-    derived = {name for record in map(record_of, writer.classes.values()) if record for name in record.derived.values()}
+    derived = {name for record in map(record_of, classes) if record for name in record.derived.values()}
     if derived := derived.union(hint.derived if hint else ()):
         notes["derived"] = sorted(derived)
+    return notes
+
+
+@functools.lru_cache(maxsize=CACHED_TYPE_COUNT_MAX)
+def _exact_notes(table: tuple[Shape, ...], root: int, classes: tuple[type, ...], hint: Hint | None) -> bytes:
+    """The shapes get the order of the long way, because a node compares the bytes of repeated inputs."""
+    root = (writer := Writer()).adopt(table, root)
+    return to_json(_notes(list(writer.table), root, [], classes, hint) | ({"hint": "exact"} if hint else {}))
+
+
+def write_short(value: object, hint: Hint | None, is_strict: bool, sorts_sets: bool = False) -> Stored | None:
+    if not (written := columns.write(value, hint, is_strict, sorts_sets)):
+        return None
+    text, writer, root = written
+    if root == PLAIN and (hint is None or hint.is_json or _needs_no_notes(text, hint)):
+        return Stored(text)
+    noted = _exact_notes if len(text) <= _CACHED_BYTE_COUNT_MAX else _exact_notes.__wrapped__
+    return Stored(text, noted(tuple(writer.table), root, tuple(writer.classes.values()), hint))
+
+
+def write(value: object, hint: Hint | None, is_strict: bool, sorts_sets: bool = False, normalizes: bool = False) -> Stored:
+    """Writes a value, and reads it again to find its loss. Without a hint, the reader is taken to name the value's classes."""
+    if is_plain(value):
+        text = to_json(value)
+        if hint is None or hint.is_any or hint.source is type(value) or _needs_no_notes(text, hint):
+            return Stored(text)
+    writer = Writer(normalizes=normalizes, sorts_sets=sorts_sets)
+    data, root = writer.split(value)
+    text = to_json(data)
+    notes = _notes(list(writer.table), root, writer.forms, tuple(writer.classes.values()), hint)
     loss = None
     for attempt in [notes, notes | {"loose": True}] if hint else [notes]:
         reader = Reader(attempt, is_strict, None if hint else writer.classes)
@@ -91,12 +119,15 @@ def write(value: object, hint: Hint | None, is_strict: bool, sorts_sets: bool = 
     return Stored(text, to_json(notes), loss)
 
 
-def _needs_no_notes(value: object, text: bytes, hint: Hint) -> bool:
+def _needs_no_notes(text: bytes, hint: Hint) -> bool:
     try:
         found = read(text, b"", hint, False)[0]
     except Problem:
         return False
-    return not hint.may_expire and is_plain(found) and found == value and to_json(found) == text
+    if hint.may_expire:
+        return False
+    # Without strictness, the short way takes only JSON's types under `Any`.
+    return again[0] == text if (again := columns.write(found, ANY, False)) else is_plain(found) and to_json(found) == text
 
 
 def _loss(value: object, read: object, reader: Reader) -> Problem | None:
@@ -127,25 +158,47 @@ def exceeds_format_1(noted: bytes) -> bool:
     """Whether the value has a part that no writer of format 1 takes. TypeScript's takes a `Buffer`, and writes it alike."""
     try:
         notes = json.loads(noted)
-        return any("shapes" in notes or kind in ("number", "LongBuffer", "Uint8Array") for _, kind in notes["forms"])
+        return any("shapes" in notes or kind in ("number", "LongBuffer", "Uint8Array", "type") for _, kind, *_ in notes["forms"])
     except (ValueError, TypeError, KeyError, RecursionError):
         return False
 
 
-def _with_forms(data: Any, forms: list[Any]) -> Any:
-    top = [data]
-    for path, kind in forms:
-        holder: Any = top
-        key = 0
-        for step in path:
-            holder, key = holder[key], step
-        if kind == "number":
-            holder[key] = float(holder[key])
-        elif kind == "-0":
-            holder[key] = -0.0
-        elif kind in ("Buffer", "LongBuffer", "Uint8Array"):
-            holder[key] = bytes(holder[key]["data"]) if "data" in holder[key] else ENCODINGS[BINARY](holder[key])
-    return top[0]
+def _places(holder: Any, key: Any, path: list[Any]) -> Iterator[tuple[Any, Any]]:
+    """A step of a path is a key, an index, or a range of indexes."""
+    if not path:
+        yield holder, key
+        return
+    for step in range(*path[0]) if isinstance(path[0], list) else path[:1]:
+        yield from _places(holder[key], step, path[1:])
+
+
+def _formed(data: Any, kind: str, name: str = "") -> Any:
+    if kind == "type" and name in ("Map", "Set"):
+        made = dict(data) if name == "Map" else set(data)
+        # Python takes `true` for 1, and JSON takes the key 1 for "1".
+        if len(made) != len(data) or name == "Map" and len({Writer().key(key, MISSING)[0] for key in made}) != len(data):
+            raise ValueError(f"two keys of a {name} are one for Python")
+        return made
+    if kind in ("type", "date"):
+        return Typed(data, name or None)
+    if kind in ("Buffer", "LongBuffer", "Uint8Array"):
+        return bytes(data["data"]) if "data" in data else ENCODINGS[BINARY](data)
+    return float(data) if kind == "number" else -0.0 if kind == "-0" else data
+
+
+def translated(text: bytes, noted: bytes, has_dates: bool) -> tuple[bytes, bytes]:
+    """The data and the notes of a value, as Python would have written them."""
+    try:
+        if noted.startswith(b'{"shapes"') or "shapes" in (notes := from_json(noted)) or "forms" not in notes:
+            return text, noted
+        top = [from_json(text)]
+        for path, *form in [(path, "date") for path in notes.get("dates", ()) if has_dates] + notes["forms"]:
+            for holder, key in _places(top, 0, path):
+                holder[key] = _formed(holder[key], *form)
+        data, root = (writer := Writer(has_text_bytes=False, sorts_sets=True)).split(top[0])
+        return to_json(data), to_json({"shapes": list(writer.table), "root": root})
+    except Exception as error:
+        raise _malformed(error) from error
 
 
 def read_accepted(text: bytes, noted: bytes, hint: Hint, is_strict: bool, pinned: Any, is_step: bool) -> tuple[Any, Reader] | None:
@@ -170,11 +223,7 @@ def read(text: bytes, noted: bytes, hint: Hint, is_strict: bool, is_own: bool = 
         except Exception as error:  # noqa: BLE001
             raise problem_of(error, hint) from None
     try:
-        data, notes = json.loads(text), json.loads(noted) if noted else {}
-        if "forms" in notes and "shapes" not in notes:
-            writer = Writer(has_text_bytes=False)
-            data, root = writer.split(_with_forms(data, notes["forms"]))
-            notes = {"shapes": list(writer.table), "root": root}
+        data, notes = from_json(text), from_json(noted) if noted else {}
         if not is_own:
             notes.pop("hint", None)
         reader = Reader(notes, is_strict)

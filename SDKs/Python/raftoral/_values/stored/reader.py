@@ -9,12 +9,13 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import Enum
 from typing import Any
 
-from .building import Entries, build, leniently_validated, validated
+from .building import Entries, build, leniently_validated, loaded, validated
 from .gaps import REMEDY, retired
 from .hints import ANY, Hint, hint_of
 from .labels import labels_of, member_named
 from .normalizing import is_changed, with_zones
 from .records import CACHED_TYPE_COUNT_MAX, MISSING, lineage
+from .serializers import serializer_named
 from .shapes import BINARY, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, DictKey, OtherClass, Problem, Shape, is_plain, spread
 
 # The name of a stored class comes from outside.
@@ -26,9 +27,13 @@ def _short(name: str) -> str:
     return name.replace(":", ".").rpartition(".")[2]
 
 
+def namesakes(hint: Hint, name: str) -> tuple[list[Hint], bool]:
+    """The members that are the class of this name, and whether that is still in the same module."""
+    return (_namesakes if len(name) <= _CACHED_NAME_LENGTH_MAX else _namesakes.__wrapped__)(hint, name)
+
+
 @functools.lru_cache(maxsize=CACHED_TYPE_COUNT_MAX)
 def _namesakes(hint: Hint, name: str) -> tuple[list[Hint], bool]:
-    """The members that are the class of this name, and whether that is still in the same module."""
     members = [member for member in hint.bare_members if member.cls and not member.is_any]
     members += [hint_of(type(option)) for option in hint.literals if isinstance(option, Enum)]
     same = [member for member in members if lineage(member.cls)[0] == name]
@@ -124,6 +129,8 @@ class Reader:
             return self.container(data, index, shape, hint)
         if kind in ("record", "root", "object"):
             return self.instance(data, index, shape, hint)
+        if kind == "serialized":
+            return self.serialized(data, hint, *details)
         if kind == "key":
             if hint.admits_any and len(hint.members) == 1 and not self.restores_any:
                 return data
@@ -224,7 +231,7 @@ class Reader:
         if self.classes is not None and hint.is_any:
             hint = hint_of(self.classes[shape[1]])
         for name in names:
-            moved, is_same = (_namesakes if len(name) <= _CACHED_NAME_LENGTH_MAX else _namesakes.__wrapped__)(hint, name)
+            moved, is_same = namesakes(hint, name)
             if moved:
                 try:
                     value = self.of_class(data, shape, moved, is_same or self.is_declared)
@@ -237,6 +244,21 @@ class Reader:
         if not hint.admits_any:
             self.converted[names[0]] = hint
         return self.conversion(self.stranger(data, shape, hint, _short(names[0])), index)
+
+    def serialized(self, data: Any, hint: Hint, name: str, index: int, class_index: int = PLAIN) -> Any:
+        """A member of a family comes only from the hint, because `load` could read its data as another member."""
+        serializer, stored = serializer_named(name), self.table[class_index][1] if class_index else name
+        if class_index:
+            members = [hint_of(self.classes[class_index])] if self.classes and hint.is_any else namesakes(hint, stored)[0]
+        elif hint.admits_any or any(one.admits(serializer.cls) for one in hint.bare_members):
+            members = [hint_of(serializer.cls)]
+        else:
+            # Another language notes no class.
+            members = [] if self.is_declared else hint.bare_members
+        classes = {one.cls for one in members if one.cls and issubclass(one.cls, serializer.cls)}
+        if len(classes) != 1:
+            raise OtherClass(f"was stored as {_short(stored)}, which {hint} does not name")
+        return loaded(serializer, Reader({"shapes": self.table}, True).read(data, index, ANY), classes.pop())
 
     def stranger(self, data: Any, shape: Shape, hint: Hint, name: str) -> Any:
         """Reads an instance of a class that the hint does not name, such as a caller's own, or one that has been renamed."""
@@ -269,6 +291,9 @@ class Reader:
 
     def of_class(self, data: Any, shape: Shape, members: list[Hint], is_same: bool) -> Any:
         def read(hint: Hint) -> Any:
+            if hint.serializer:
+                # It was stored before its class had a serializer.
+                return hint.adapter.validate_json(json.dumps(data), by_name=True)
             if hint.record and shape[0] == ("root" if hint.record.is_root else "record"):
                 named = dict(zip(shape[4:], data.values(), strict=True)) if shape[4:] else data
                 return self.record(named, shape[2], shape[3], hint, is_same)

@@ -1,12 +1,14 @@
-"""One view of the classes that have named fields: pydantic's models, SQLModel's tables and dataclasses."""
+"""One view of the classes that have named fields: dataclasses, and those of pydantic, SQLModel, attrs and msgspec."""
 
 import dataclasses
 import functools
 import pathlib
 import sys
 import typing
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Annotated, Any, NamedTuple
+
+from .serializers import serializer_of
 
 MISSING: Any = dataclasses.MISSING
 # The classes, and the type hints, whose analysis is kept.
@@ -39,6 +41,11 @@ def _pydantic_field(info: Any, hint: Any) -> Field:
     default = MISSING if info.is_required() or info.default_factory else info.default
     output_alias = None if aliases[0] in aliases[1:] else aliases[0]
     return Field(hint, default, info.default_factory, tuple(filter(None, aliases)), bool(info.exclude), output_alias)
+
+
+def _other_field(hint: Any, default: Any, factory: Any, alias: str) -> Field:
+    is_absent = any(default is getattr(sys.modules.get(module), name, MISSING) for module, name in (("attr", "NOTHING"), ("msgspec", "NODEFAULT")))
+    return Field(hint, MISSING if is_absent else default, factory if callable(factory) else None, (alias,))
 
 
 def class_hints(cls: type) -> dict[str, Any]:
@@ -77,7 +84,8 @@ def lineage(cls: type) -> tuple[str, ...]:
 class Record:
     def __init__(self, cls: Any) -> None:
         self.cls = cls
-        self.is_model = not dataclasses.is_dataclass(cls)
+        self.is_attrs, self.is_struct = hasattr(cls, "__attrs_attrs__"), hasattr(cls, "__struct_fields__")
+        self.is_model = not (dataclasses.is_dataclass(cls) or self.is_attrs or self.is_struct)
         # Its instances were validated when they were made.
         self.is_pydantic = self.is_model or "__pydantic_fields__" in vars(cls)
         if self.is_model and not cls.__pydantic_complete__:
@@ -94,7 +102,8 @@ class Record:
         self.name_of = {alias: name for name, field in self.fields.items() for alias in field.aliases}
         self.name_of.update((name, name) for name in self.fields)
         # Its own code may derive state beside the fields.
-        self.has_initializer = hasattr(cls, "__post_init__") or (
+        self.initializer = getattr(cls, "__attrs_post_init__" if self.is_attrs else "__post_init__", None)
+        self.has_initializer = self.initializer is not None or (
             self.is_model and not self.is_table and bool(cls.__pydantic_post_init__ or cls.__pydantic_custom_init__)
         )
 
@@ -102,6 +111,16 @@ class Record:
         if self.is_pydantic:
             return {name: _pydantic_field(info, info.annotation) for name, info in self.cls.__pydantic_fields__.items()}
         hints, fields = class_hints(self.cls), {}
+        if self.is_struct:
+            declared = sys.modules["msgspec"].structs.fields(self.cls)
+            return {one.name: _other_field(hints.get(one.name, Any), one.default, one.default_factory, one.encode_name) for one in declared}
+        if self.is_attrs:
+            for one in self.cls.__attrs_attrs__:
+                hint = hints.get(one.name, Unresolved if _has_reference(one.type) else one.type or Any)
+                # A default that derives from other fields counts as none.
+                factory = MISSING if getattr(one.default, "takes_self", True) else one.default.factory
+                fields[one.name] = _other_field(hint, MISSING if hasattr(one.default, "factory") else one.default, factory, one.alias)
+            return fields
         for field in dataclasses.fields(self.cls):
             hint = hints.get(field.name, Unresolved if _has_reference(field.type) else field.type)
             if hasattr(field.default, "validation_alias"):
@@ -132,6 +151,11 @@ class Record:
             return False
         return bool(self.cls.__pydantic_custom_init__ or self.whole_validators)
 
+    @functools.cached_property
+    def state_setters(self) -> list[Callable[[Any, Any], None]]:
+        names = "__dict__", "__pydantic_fields_set__", "__pydantic_extra__", "__pydantic_private__"
+        return [vars(sys.modules["pydantic.main"].BaseModel)[name].__set__ for name in names]
+
     def qualified(self, name: str) -> str:
         return f"{generic_origin(self.cls).__name__}.{name}"
 
@@ -156,15 +180,19 @@ class Record:
             value.__pydantic_extra__[name] = item
         elif self.is_model and not self.is_table:
             vars(value)[name] = item
+        elif self.is_struct:
+            sys.modules["msgspec"].structs.force_setattr(value, name, item)
         else:
             object.__setattr__(value, name, item)
 
     def construct(self, items: dict[str, Any]) -> Any:
         """Makes an instance without validation."""
-        if self.is_table:
+        if self.is_table or self.is_struct:
             value = self.cls(**items)
         elif not self.is_model:
             value = object.__new__(self.cls)
+            if hasattr(self.cls, "_attrs_cached_hash"):
+                object.__setattr__(value, "_attrs_cached_hash", None)
             for name in self.fields.keys() - items.keys():
                 field = self.fields[name]
                 self.assign(value, name, field.factory() if field.factory else field.default)
@@ -184,7 +212,26 @@ class Record:
 def _record_of(cls: type) -> Record | None:
     # `BaseModel` itself has no instances.
     is_model = hasattr(cls, "model_config") and "__pydantic_fields__" in vars(cls)
-    return Record(cls) if is_model or dataclasses.is_dataclass(cls) else None
+    has_fields = is_model or dataclasses.is_dataclass(cls) or hasattr(cls, "__attrs_attrs__") or hasattr(cls, "__struct_fields__")
+    return Record(cls) if has_fields and not serializer_of(cls) else None
 
 
 record_of: Callable[[type], Record | None] = _record_of
+forget_records = _record_of.cache_clear
+
+
+def parts_of(value: Any) -> list[Any]:
+    """The items of a collection, or the fields of a record."""
+    if isinstance(value, Mapping | Sequence | set | frozenset):
+        return [] if isinstance(value, str | bytes | bytearray) else list(value.values() if isinstance(value, Mapping) else value)
+    record = record_of(type(value))
+    return [*(getattr(value, name, None) for name in record.fields), *record.extras(value).values()] if record else []
+
+
+def within(value: object) -> Iterator[Any]:
+    """A value and all its parts, each once, without strings and numbers."""
+    waiting, seen = [value], dict[int, object]()
+    while waiting:
+        if type(item := waiting.pop()) not in (str, int, float) and id(item) not in seen:
+            yield seen.setdefault(id(item), item)
+            waiting += parts_of(item)

@@ -14,6 +14,7 @@ The shapes of one value form a table, and refer to each other by index. Each is 
 | normalized | the shape of a field; the JSON and the shape of what the validation of its class makes of it |
 | class | its `lineage` |
 | record, root | its class, the shapes of its entries, the positions of the unset ones, and names that its class cannot know |
+| serialized | the name of its serializer, the shape of what that has dumped, and its class unless that is the registered one |
 | object | its class, the shape of its data, and its `labels_of` |
 
 A list of shapes has only one entry if all are equal.
@@ -25,14 +26,15 @@ import math
 import pathlib
 import uuid
 import zoneinfo
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
-from typing import Any
+from typing import Any, TypeVar
 
 from .hints import hint_of
 
 Shape = Sequence[Any]
+T = TypeVar("T")
 PLAIN = 0
 SEQUENCES: dict[str, Any] = {cls.__name__: cls for cls in (list, tuple, set, frozenset, collections.deque, Iterator)}
 MAPPINGS: dict[str, Any] = {
@@ -69,10 +71,23 @@ SCALARS: dict[str, tuple[type, Callable[..., Any]]] = {
     "bytes": (bytes, lambda data, encoding: ENCODINGS[encoding](data)),
     "bytearray": (bytearray, lambda data, encoding: bytearray(ENCODINGS[encoding](data))),
 }
+SCALAR_KINDS = {cls: kind for kind, (cls, _) in SCALARS.items()}
 ATOMS = frozenset({str, int, bool, type(None)})
+# By kind: the details that refer to other shapes, in the order in which `Writer` makes these.
+LINKS: dict[str, tuple[int, ...]] = {
+    **dict.fromkeys((*SEQUENCES, "key", "inexact"), (1,)),
+    **dict.fromkeys((*MAPPINGS, "record", "root", "object"), (2, 1)),
+    "normalized": (1, 3),
+    "serialized": (2, 3),
+}
 
 
-def spread(shapes: Sequence[int], count: int) -> Sequence[int]:
+def folded(shapes: Iterable[int]) -> tuple[int, ...]:
+    each = tuple(shapes)
+    return each if len(set(each)) > 1 else each[:1]
+
+
+def spread(shapes: Sequence[T], count: int) -> Sequence[T]:
     return [shapes[0]] * count if len(shapes) == 1 else shapes
 
 
@@ -146,6 +161,10 @@ class NotStored(Problem):
     """An instance holds more than its stored fields, so no hint helps."""
 
     remedy = "Copy what you need into the fields of a plain dataclass or model"
+
+
+class Unequal(Problem):
+    remedy = "Let the serializer dump and load all of the value, or give it a function `equal`"
 
 
 class OtherClass(Problem):

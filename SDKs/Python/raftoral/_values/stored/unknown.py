@@ -12,19 +12,13 @@ from ..plain import from_json, to_json
 from .gaps import Found, Path, records_in, retired
 from .hints import Hint
 from .records import Record
-from .shapes import MAPPINGS, PLAIN, SEQUENCES, Problem, spread
+from .shapes import LINKS, PLAIN, Problem, spread
 from .writer import Writer, Written
 
 _RETIRING = "__retired_fields__ deletes the field from all keys"
 _REMEDY = f"declare the field again, or change the instance in place. {_RETIRING}"
 _LOSS_REMEDY = f"after a rollback, deploy the newer code again. {_RETIRING}"
 REPLAY_REMEDY = f"after a rollback, deploy the newer code again, or reset this call or run to its first task. {_RETIRING}"
-# By kind: the details that refer to other shapes.
-_LINKS: dict[str, tuple[int, ...]] = {
-    **dict.fromkeys((*SEQUENCES, "key", "inexact"), (1,)),
-    **dict.fromkeys((*MAPPINGS, "record", "root", "object"), (1, 2)),
-    "normalized": (1, 3),
-}
 
 
 def _parsed(data: Any) -> Any:
@@ -124,7 +118,7 @@ class UnknownFields:
         for step in path:
             while index and (shape := self.notes["shapes"][index])[0] in ("inexact", "normalized", "object"):
                 index = shape[2 if shape[0] == "object" else 1]
-            if not index or shape[0] not in _LINKS:
+            if not index or shape[0] not in LINKS or shape[0] == "serialized":
                 return PLAIN
             if shape[0] == "root":
                 index = shape[2][0]
@@ -157,15 +151,6 @@ class _Keeper(Writer):
         self.fields = fields
         self.met: dict[int, type] = {}
 
-    def adopt(self, index: int) -> int:
-        """Copies a shape from the stored table."""
-        if not index:
-            return PLAIN
-        shape = [tuple(one) if isinstance(one, list) else one for one in self.fields.notes["shapes"][index]]
-        for at in _LINKS.get(str(shape[0]), ()):
-            shape[at] = tuple(map(self.adopt, link)) if isinstance(link := shape[at], tuple) else self.adopt(link)
-        return self.shape(*shape)
-
     def record(self, record: Record, value: Any, given: Any) -> Written:
         data, index = super().record(record, value, given)
         self.met[id(value)] = record.cls
@@ -173,10 +158,10 @@ class _Keeper(Writer):
         if not owner or (shape := list(self.table)[index])[0] != "record":
             return data, index
         found, keys = owner
-        shapes = (*spread(shape[2], len(data)), *(self.adopt(self.fields.shape_at(*found.path, key)) for key in keys))
+        shapes = (*spread(shape[2], len(data)), *(self.adopt(self.fields.notes.get("shapes", ()), self.fields.shape_at(*found.path, key)) for key in keys))
         depth = len(found.path)
-        for path, kind in self.fields.notes.get("forms", ()):
+        for path, *kind in self.fields.notes.get("forms", ()):
             if len(path) > depth and path[depth] in keys and tuple(path[:depth]) == found.path:
-                self.forms.append((self.path + path[depth:], kind))
+                self.forms.append((self.path + path[depth:], *kind))
         names = (*shape[4:], *keys) if shape[4:] else ()
         return data | {key: found.data[key] for key in keys}, self.shape("record", shape[1], shapes, shape[3], *names)

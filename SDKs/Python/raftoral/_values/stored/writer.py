@@ -8,33 +8,38 @@ import math
 import re
 import zoneinfo
 from collections import ChainMap, defaultdict, deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime, time
 from enum import Enum
-from typing import Any, cast
+from typing import Any, NamedTuple, cast
+
+import pydantic_core
 
 from ..plain import check_secret, jsonable, to_json
 from .hints import hint_of
 from .labels import labels_of
 from .normalizing import normalized
 from .records import MISSING, Record, lineage, record_of
+from .serializers import Serializer, serializer_of
 from .shapes import (
     ATOMS,
     BINARY,
     ENCODINGS,
     FACTORIES,
+    LINKS,
     MAPPINGS,
     PLAIN,
+    SCALAR_KINDS,
     SCALARS,
     SEQUENCES,
     Problem,
     Shape,
     TooDeep,
+    folded,
     has_zone_rules,
     unboxed,
 )
 
-_SCALAR_KINDS = {cls: kind for kind, (cls, _) in SCALARS.items()}
 _CONTAINER_KINDS = {cls: kind for kind, cls in (SEQUENCES | MAPPINGS).items()}
 Written = tuple[Any, int]
 
@@ -43,13 +48,21 @@ class _Custom(Exception):
     """A serializer has given a part of a field another form than the standard one."""
 
 
-def _folded(shapes: Iterable[int]) -> tuple[int, ...]:
-    each = tuple(shapes)
-    return each if len(set(each)) > 1 else each[:1]
+class Typed(NamedTuple):
+    """What another language has written for a time, or with the serializer `name`."""
+
+    data: Any
+    name: str | None
 
 
 def _zone_key(value: datetime | time) -> str | None:
     return value.tzinfo.key if isinstance(value.tzinfo, zoneinfo.ZoneInfo) else None
+
+
+def _standard_form(value: object) -> object:
+    with contextlib.suppress(ValueError):
+        return pydantic_core.to_jsonable_python(value, by_alias=False, round_trip=True)
+    return MISSING
 
 
 def _is_alias(key: object, name: object) -> bool:
@@ -69,7 +82,7 @@ class Writer:
         self.table: dict[Shape, int] = {("json",): PLAIN}
         self.classes: dict[int, type] = {}
         # The paths and kinds of what JSON has no form for. The SDKs of other languages read these.
-        self.forms: list[tuple[list[str | int], str]] = []
+        self.forms: list[tuple[Any, ...]] = []
         self.path: list[str | int] = []
 
     def split(self, value: object) -> Written:
@@ -87,6 +100,17 @@ class Writer:
         self.classes[index := self.shape("class", *lineage(cls))] = cls
         return index
 
+    def adopt(self, table: Sequence[Shape], index: int) -> int:
+        """Copies a shape from another table."""
+        if not index:
+            return PLAIN
+        shape: list[Any] = [tuple(one) if isinstance(one, list) else one for one in table[index]]
+        for at in LINKS.get(shape[0], ()):
+            if at < len(shape):
+                links = {link: self.adopt(table, link) for link in dict.fromkeys(shape[at] if type(shape[at]) is tuple else [shape[at]])}
+                shape[at] = tuple(map(links.__getitem__, shape[at])) if type(shape[at]) is tuple else links[shape[at]]
+        return self.shape(*shape)
+
     def part(self, key: str | int, value: Any, given: Any) -> Written:
         self.path.append(key)
         written = self.write(value, given)
@@ -99,12 +123,17 @@ class Writer:
             if given is not MISSING and given != value:
                 raise _Custom
             return value, PLAIN
-        if kind := _SCALAR_KINDS.get(cls):
+        if kind := SCALAR_KINDS.get(cls):
             data, shape = self.scalar(kind, value, given)
             loses_zone = cls in (datetime, time) and has_zone_rules(value) and not _zone_key(value)
             return data, self.shape("inexact", shape) if loses_zone else shape
         if kind := _CONTAINER_KINDS.get(cls):
             return self.mapping(kind, value, given) if kind in MAPPINGS else self.sequence(kind, value, given)
+        if cls is Typed:
+            data, shape = self.write(value.data, MISSING)
+            return data, self.shape("serialized", value.name, shape) if value.name else self.shape("datetime")
+        if serializer := serializer_of(cls):
+            return self.serialized(serializer, value, given)
         if not isinstance(value, Enum) and (record := record_of(cls)):
             return self.record(record, value, given)
         if isinstance(value, Iterator) and (given is not MISSING or not self.may_consume):
@@ -113,6 +142,16 @@ class Writer:
             return self.sequence("Iterator", list(value), given)
         data, shape = self.write(self.content(value, given), given)
         return data, self.shape("object", self.named(cls), shape, *labels_of(value))
+
+    def serialized(self, serializer: Serializer, value: Any, given: Any) -> Written:
+        if given is not MISSING and given != _standard_form(value):
+            raise _Custom
+        # No digest can find the sets within it.
+        outer, self.sorts_sets = self.sorts_sets, True
+        data, shape = self.write(serializer.dump(value), MISSING)
+        self.sorts_sets = outer
+        self.forms.append((self.path.copy(), "type", serializer.name))
+        return data, self.shape("serialized", serializer.name, shape, *([] if type(value) is serializer.cls else [self.named(type(value))]))
 
     def content(self, value: Any, given: Any) -> Any:
         """What stands for an instance of another class."""
@@ -178,7 +217,7 @@ class Writer:
         if self.sorts_sets and isinstance(value, set | frozenset):
             items = sorted(items, key=lambda pair: to_json(Writer(sorts_sets=True).write(*pair)[0]))
         parts = [self.part(index, item, given_item) for index, (item, given_item) in enumerate(items)]
-        data, shapes = [part[0] for part in parts], _folded([part[1] for part in parts])
+        data, shapes = [part[0] for part in parts], folded([part[1] for part in parts])
         if kind == "list" and not any(shapes):
             return data, PLAIN
         return data, self.shape(kind, shapes, *([value.maxlen] if isinstance(value, deque) else []))
@@ -195,7 +234,7 @@ class Writer:
         if kind == "dict" and not any(items.values()) and not any(keys.values()):
             return data, PLAIN
         factory = [name for name, cls in FACTORIES.items() if isinstance(value, defaultdict) and value.default_factory is cls]
-        shape = self.shape(kind, _folded(items.values()), _folded(keys.values()), *factory)
+        shape = self.shape(kind, folded(items.values()), folded(keys.values()), *factory)
         return data, self.shape("inexact", shape) if kind == "defaultdict" and not factory else shape
 
     def key(self, key: Any, given: Any) -> tuple[str, int]:
@@ -265,7 +304,7 @@ class Writer:
         if self.normalizes and hint_of(record.cls).may_normalize:
             self.normalize(record, value, written, [name_of.get(key, key) for key in written], shapes)
         names = () if name_of is record.name_of else name_of.values()
-        shape = self.shape("root" if record.is_root else "record", self.named(record.cls), _folded(shapes), tuple(unset), *names)
+        shape = self.shape("root" if record.is_root else "record", self.named(record.cls), folded(shapes), tuple(unset), *names)
         return written["root"] if record.is_root else written, shape
 
     def normalize(self, record: Record, value: Any, written: dict[str, Any], names: list[str], shapes: list[int]) -> None:

@@ -16,6 +16,7 @@ import pydantic
 import pytest
 import raftoral
 from pydantic import Field, create_model
+from pydantic_core import core_schema
 from raftoral import _values as values
 from raftoral._errors import Unfit, Unstorable, UsageError
 from raftoral._values import rules
@@ -50,7 +51,7 @@ def stored(value, hint):
 def test_the_registered_class_needs_no_hint_and_a_member_of_its_family_does():
     assert repr(stored({"a": Money(Decimal("1.10"))}, Any)) == "{'a': Money(Decimal('1.10'))}"
     for hint in Any, Money:
-        with pytest.raises(Unstorable, match=r"value\[0\] was stored as Fee"):
+        with pytest.raises(Unstorable, match=r"value\[0\] (was stored as|is of the type) Fee"):
             stored([Fee(1)], list[hint])
     with pytest.raises(Unfit, match="was stored as Fee"):
         STRICT.unpack(STRICT.pack_all([Fee(1)], "it"), type("Tax", (Money,), {}), "it")
@@ -113,6 +114,26 @@ def test_a_worker_that_lacks_a_serializer_stalls_and_keeps_the_signal(register):
     assert memory_history.decide(history, work, True) is None and repr(seen) == "[Token(5)]"
 
 
+def test_a_worker_that_lacks_the_serializer_of_a_failures_detail_stalls(register):
+    class Token(Money): ...
+
+    async def work(ctx):
+        try:
+            await ctx.step(int)
+        except raftoral.StepFailed as error:
+            seen.append(error.details)
+
+    register(Token, dump=vars, load=lambda data, cls: cls(**data))
+    history, seen = memory_history.History("work", "runs"), []
+    assert memory_history.decide(history, work, True) is None
+    failure = values.new_failure(raftoral.Failed("no", Token(5)), STRICT)
+    history.add("activity_task_failed", scheduled_event_id=history.steps.popitem()[1], failure=failure, retry_state="RETRY_STATE_NON_RETRYABLE_FAILURE")
+    forget(Token)
+    assert "which this process lacks" in str(memory_history.decide(history, work, True))
+    register(Token, dump=vars, load=lambda data, cls: cls(**data))
+    assert memory_history.decide(history, work, True) is None and repr(seen) == "[(Token(5),)]"
+
+
 def test_wrong_serializers_are_refused(register):
     for cls, name, words in (object, None, "by itself"), (Decimal, None, "by itself"), (Fee, "Map", "the name"), (Fee, "generated", "once"), (Money, None, "once"):
         with pytest.raises(UsageError, match=words):
@@ -145,6 +166,19 @@ def test_attrs_and_msgspec_need_no_serializer(value, foreign, wrong):
     assert STRICT.step_result("it", values.pack(foreign), cls, history) == first
     with pytest.raises(Unfit):
         STRICT.unpack(values.pack(wrong), cls, "it")
+
+
+def test_attrs_with_a_schema_for_pydantic_is_stored_as_that_says():
+    @attrs.frozen
+    class Code:
+        text: str
+
+        @classmethod
+        def __get_pydantic_core_schema__(cls, *_):
+            dump = core_schema.plain_serializer_function_ser_schema(lambda one: one.text)
+            return core_schema.no_info_after_validator_function(cls, core_schema.str_schema(), serialization=dump)
+
+    assert STRICT.pack(Code("a"), Code, "it").payloads[0].data == b'"a"' and stored(Code("a"), Code) == Code("a")
 
 
 def test_the_digest_of_a_set_of_attrs_ignores_its_order():

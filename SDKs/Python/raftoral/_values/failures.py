@@ -9,6 +9,7 @@ from .._errors import Failed, Reported, Unfit, Unstorable, UsageError
 from .._wire import schema as pb
 from .._wire.messages import check_size
 from .rules import FORMAT_1, LENIENT, Rules
+from .stored.serializers import MissingSerializer
 
 # The characters of a failure's message, and of its traceback. The rest is cut.
 FAILURE_TEXT_LENGTH_MAX = 8_000
@@ -89,7 +90,10 @@ def error_of(kind: type[E], subject: str, failure: pb.Failure, rules: Rules = FO
     info = cause.application_failure_info
     try:
         details = [rules.take(payload, Any, "a detail of a failure") for payload in info.details.payloads]
-    except (UsageError, ValueError):
+    except (UsageError, ValueError) as problem:
+        # Code would act on other details than the worker before it.
+        if isinstance(problem, MissingSerializer) and rules.has_notes:
+            raise
         details = []
     error = kind(cause.message, *details, type=info.type or _ENDINGS.get(cause.WhichOneof("failure_info") or "", "Failed"))
     error._failure, error._subject = failure, subject

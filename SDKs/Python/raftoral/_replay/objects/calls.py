@@ -40,26 +40,28 @@ def _is_default(record: Record, value: Any, name: str, form: object) -> bool:
     return type(item) is type(field.default) and (item == field.default) is True
 
 
-def _form(value: Any, data: Any) -> Any:
+def _form(value: Any, data: Any, is_in_model: bool = False) -> Any:
     """The stored data without the defaults of fields, and with sorted sets."""
     if isinstance(value, Enum):
         # `auto()` numbers the members anew when one is added.
         return data if isinstance(data, str) else labels_of(value) or data
     if not isinstance(data, dict | list):
         return data
-    if record := record_of(type(value)):
+    # Within a model, release 0.6 has stored attrs and msgspec through the serializers of fields, and the ids of those calls must stay.
+    if (record := record_of(type(value))) and not (is_in_model and (record.is_attrs or record.is_struct)):
+        is_in_model |= record.is_pydantic
         if record.is_root:
-            return _form(value.root, data)
+            return _form(value.root, data, is_in_model)
         extras = record.extras(value)
         if isinstance(data, dict) and all(key in record.name_of or key in extras for key in data):
             named = {record.name_of.get(key) or key: part for key, part in data.items()}
-            forms = {name: _form(extras.get(name, getattr(value, name, None)), part) for name, part in named.items()}
+            forms = {name: _form(extras.get(name, getattr(value, name, None)), part, is_in_model) for name, part in named.items()}
             return {name: form for name, form in forms.items() if not _is_default(record, value, name, form)}
     elif isinstance(value, dict) and isinstance(data, dict) and len(value) == len(data):
-        forms = {key: _form(item, part) for item, (key, part) in zip(value.values(), data.items(), strict=True)}
+        forms = {key: _form(item, part, is_in_model) for item, (key, part) in zip(value.values(), data.items(), strict=True)}
         return list(forms.items()) if isinstance(value, OrderedDict) else forms
     elif isinstance(value, list | tuple | deque | set | frozenset) and isinstance(data, list) and len(value) == len(data):
-        items = list(map(_form, value, data))
+        items = [_form(item, part, is_in_model) for item, part in zip(value, data, strict=True)]
         return sorted(items, key=_text) if isinstance(value, set | frozenset) else items
     # A serializer has chosen its structure.
     return json.loads(canonical(text := values.to_json(data), value) or text)

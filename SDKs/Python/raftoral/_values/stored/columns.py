@@ -309,7 +309,7 @@ def _item_hints(column: Column, member: Hint) -> Sequence[Hint]:
 
 def _entry_hints(column: Column, member: Hint) -> Sequence[Hint]:
     if member.is_typed_dict:
-        _require(member.required_keys <= column[0].keys())
+        _require(member.required_keys <= column[0].keys() <= member.fields.keys())
         return list(map(member.entry, column[0]))
     # The rows of a table usually have one class at each position.
     width = len(column[0])

@@ -60,7 +60,7 @@ def compare(value: Any, read: Any, converted: Container[object], is_strict: bool
         if read is MISSING:
             raise NotStored("is not stored")
         if serializer_of(cls):
-            raise Unequal(f"is of the type {cls.__name__}, and comes back as {other.__name__}")
+            raise _other_type(cls, other)
         if isinstance(value, Iterator) or is_plain(value) and read is not None or cls in (dict, *_COLLECTIONS) and id(read) in converted:
             return
         is_equal = other in _BARE and isinstance(bare := unboxed(value), _BARE) and bare == read

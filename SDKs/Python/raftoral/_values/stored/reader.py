@@ -256,9 +256,10 @@ class Reader:
             # Another language notes no class.
             members = [] if self.is_declared else hint.bare_members
         classes = {one.cls for one in members if one.cls and issubclass(one.cls, serializer.cls)}
-        if len(classes) != 1:
+        if len(classes) != 1 and not hint.admits_any:
             raise OtherClass(f"was stored as {_short(stored)}, which {hint} does not name")
-        return loaded(serializer, Reader({"shapes": self.table}, True).read(data, index, ANY), classes.pop())
+        dumped = Reader({"shapes": self.table}, True).read(data, index, ANY)
+        return loaded(serializer, dumped, classes.pop()) if classes else self.conversion(dumped, class_index)
 
     def stranger(self, data: Any, shape: Shape, hint: Hint, name: str) -> Any:
         """Reads an instance of a class that the hint does not name, such as a caller's own, or one that has been renamed."""

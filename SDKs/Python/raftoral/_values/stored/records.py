@@ -212,8 +212,9 @@ class Record:
 def _record_of(cls: type) -> Record | None:
     # `BaseModel` itself has no instances.
     is_model = hasattr(cls, "model_config") and "__pydantic_fields__" in vars(cls)
-    has_fields = is_model or dataclasses.is_dataclass(cls) or hasattr(cls, "__attrs_attrs__") or hasattr(cls, "__struct_fields__")
-    return Record(cls) if has_fields and not serializer_of(cls) else None
+    # A class with a schema for pydantic is stored as that says.
+    is_other = (hasattr(cls, "__attrs_attrs__") or hasattr(cls, "__struct_fields__")) and not hasattr(cls, "__get_pydantic_core_schema__")
+    return Record(cls) if (is_model or is_other or dataclasses.is_dataclass(cls)) and not serializer_of(cls) else None
 
 
 record_of: Callable[[type], Record | None] = _record_of
@@ -224,8 +225,11 @@ def parts_of(value: Any) -> list[Any]:
     """The items of a collection, or the fields of a record."""
     if isinstance(value, Mapping | Sequence | set | frozenset):
         return [] if isinstance(value, str | bytes | bytearray) else list(value.values() if isinstance(value, Mapping) else value)
-    record = record_of(type(value))
-    return [*(getattr(value, name, None) for name in record.fields), *record.extras(value).values()] if record else []
+    if not (record := record_of(type(value))):
+        return []
+    # An expired row would query its database.
+    items = map(vars(value).get, record.fields) if record.is_table else (getattr(value, name, None) for name in record.fields)
+    return [*items, *record.extras(value).values()]
 
 
 def within(value: object) -> Iterator[Any]:

@@ -9,6 +9,10 @@ from ..._errors import UsageError
 RESERVED_NAMES = "Date", "Map", "Set"
 
 
+class MissingSerializer(UsageError):
+    """It is no `Unfit`, because the value is right, and another worker can read it."""
+
+
 class Serializer(NamedTuple):
     name: str
     cls: type
@@ -26,8 +30,7 @@ def serializer_of(cls: type) -> Serializer | None:
 
 
 def serializer_named(name: str) -> Serializer:
-    """Its error is no `Unfit`, because the value is right, and another worker can read it."""
     for serializer in BY_CLASS.values():
         if serializer.name == name:
             return serializer
-    raise UsageError(f"a value was stored with the serializer {name!r:.200}, which this process lacks: register it with app.serializer")
+    raise MissingSerializer(f"a value was stored with the serializer {name!r:.200}, which this process lacks: register it with app.serializer")

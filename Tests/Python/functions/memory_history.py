@@ -9,7 +9,6 @@ from unittest import mock
 
 import raftoral
 from google.protobuf import json_format, message_factory
-from raftoral import _values as values
 from raftoral._worker.runs import Runs
 
 RUN_ID = "00000000-0000-4000-8000-000000000001"
@@ -23,10 +22,10 @@ Event, Task = message("history.v1.HistoryEvent"), message("workflowservice.v1.Po
 
 
 def payloads(value):
-    """As the SDK writes it. 0.5.0 writes the data alone."""
-    if rules := sys.modules.get("raftoral._values.rules"):
+    """As the SDK writes it. 0.5.0 writes the data alone. Released SDKs have these modules in `_wire`."""
+    if rules := sys.modules.get("raftoral._values.rules") or sys.modules.get("raftoral._wire.rules"):
         return rules.STRICT.pack(value, type(value), "a value")
-    return values.pack(value)
+    return sys.modules["raftoral._wire.values"].pack(value)
 
 
 def ignore(*_, **__):

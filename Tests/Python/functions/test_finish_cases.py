@@ -133,10 +133,40 @@ def test_a_server_that_does_not_announce_the_call_never_gets_it(site):
 
 def test_some_steps_never_decide_and_cost_no_replay(site):
     site.worker()
-    for words in "once once", "retried retried", "large large", "a replaying a replaying", "new newer":
+    for words in "once once", "retried retried", "a replaying a replaying", "new newer":
         assert counted(site, words)[1][1::3] == (0, 0), words
     for _ in range(2):
         assert counted(site, "both")[1][1::3] == (0, 0)
+
+
+@pytest.mark.parametrize("options", [{}, {"step_calls": "task"}, {"sealed": True}], ids=["decided", "task", "codec"])
+def test_a_large_result_does_not_travel_back(site, options):
+    def note(call):
+        sizes.append(len(data := call.begin().result()))
+        return pb.FinishStepResponse.FromString(data)
+
+    site.hooks[FINISH], sizes = note, []
+    site.configure(sealed=options.get("sealed", False))
+    site.worker(step_calls=options.get("step_calls", ""))
+    for _ in range(3):
+        run, counts = counted(site, "large large")
+        assert result(run) == "largelarge largelarge" and (counts[0], counts[2], counts[4]) == (2, 0, 0)
+    assert max(sizes) < 10_000
+    stored = [event.activity_task_completed_event_attributes.result.ByteSize() for event in history(site, run)]
+    assert sum(size > 100_000 for size in stored) == 2
+
+
+def test_a_worker_that_keeps_no_result_gets_it_back(site):
+    def forget(call):
+        (request := pb.FinishStepRequest.FromString(call.data)).keeps_result = False
+        call.data = request.SerializeToString()
+        responses.append(response := pb.FinishStepResponse.FromString(call.begin().result()))
+        return response
+
+    site.hooks[FINISH], responses = forget, []
+    site.worker(step_calls="task")
+    assert site.result("script", "large") == "largelarge"
+    assert [(one.kept_event_id, one.ByteSize() > 100_000) for one in responses] == [(0, True)]
 
 
 def test_a_codec_gets_the_task_with_the_response(site):

@@ -61,7 +61,7 @@ class Connection(asyncio.Protocol, abc.ABC):
 
     @abc.abstractmethod
     def send(self, call: Stream, byte_count: int) -> int:
-        """Sends as many of these bytes as one frame and the windows take, and returns their number."""
+        """Sends as many of these bytes as the windows take, and returns their number."""
 
     @abc.abstractmethod
     def reset(self, call: Stream) -> None: ...

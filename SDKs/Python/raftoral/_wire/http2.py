@@ -37,7 +37,7 @@ _HEAD_AND_PREFIX = struct.Struct(">IBIBI")
 _Ending = tuple[Done, str, bytes]
 
 
-def frame(kind: int, flags: int, stream: int, data: bytes | memoryview = b"") -> bytes:
+def frame(kind: int, flags: int, stream: int, data: bytes = b"") -> bytes:
     return _HEAD.pack(len(data) << 8 | kind, flags, stream) + data
 
 
@@ -55,7 +55,7 @@ class HTTP2Link(Connection):
         # The code of our GOAWAY, and what that of the peer has said.
         self.error_code, self.farewell = NO_ERROR, ""
         settings = struct.pack(">HIHIHI", TABLE_SIZE, 0, ENABLE_PUSH, 0, WINDOW_SIZE, _WINDOW_BYTE_COUNT)
-        self.output = [b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", frame(SETTINGS, 0, 0, settings)]
+        self.output: list[bytes | memoryview] = [b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", frame(SETTINGS, 0, 0, settings)]
         self.output.append(frame(WINDOW, 0, 0, _WORD.pack(_WINDOW_BYTE_COUNT)))
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -89,9 +89,9 @@ class HTTP2Link(Connection):
         return call
 
     def send(self, call: Stream, byte_count: int) -> int:
-        rest = call.rest
+        rest = memoryview(call.rest)
         length = len(rest)
-        size = min(length, byte_count, FRAME_BYTE_COUNT_MAX, self.window, self.stream_window - call.used)
+        size = min(length, byte_count, self.window, self.stream_window - call.used)
         if size <= 0:
             return 0
         # The server's deadline would count the time of the upload.
@@ -99,12 +99,11 @@ class HTTP2Link(Connection):
         self.window -= size
         call.used += size
         call.deadline = self.age + call.timeout + TICK_SECONDS
-        if size == length:
-            self.write(head + _HEAD.pack(size << 8 | DATA, END_STREAM, call.id) + rest)
-            call.rest = b""
-        else:
-            self.write(head + frame(DATA, 0, call.id, rest[:size]))
-            call.rest = memoryview(rest)[size:]
+        self.write(head)
+        for start in range(0, size, FRAME_BYTE_COUNT_MAX):
+            end = min(start + FRAME_BYTE_COUNT_MAX, size)
+            self.output += _HEAD.pack((end - start) << 8 | DATA, END_STREAM if end == length else 0, call.id), rest[start:end]
+        call.rest = rest[size:] or b""
         if len(self.output) >= _BATCH_PIECE_COUNT:
             self.flush()
         return size

@@ -28,7 +28,7 @@ OPEN_WORK_COUNT_MAX = 1_000
 INPUT_BYTE_COUNT_MAX = 1 << 20
 # A run stops at this part of its history's limits, because the server would terminate it at the end.
 HISTORY_SHARE_MAX = 0.95
-# A result and its decisions share a call if each has at most this size.
+# Decisions share the call of a result if they have at most this size.
 JOINED_BYTE_COUNT_MAX = 64 << 10
 # The answer to a completion brings tasks, so it must outlast the first slow commit.
 COMPLETION_SECONDS = 30.0

@@ -13,7 +13,7 @@ from .._wire import schema as pb
 from .._wire.channel import Call, Channel
 from .._wire.references import REFERENCE_ENCODING
 from .cache import Entry
-from .decisions import JOINED_BYTE_COUNT_MAX, Completion, Decisions, TaskOwner, repeat_seconds
+from .decisions import Completion, Decisions, TaskOwner, repeat_seconds
 from .execution import Execution
 from .points import Point
 from .reports import Completed, Delivery
@@ -21,6 +21,8 @@ from .runs import Runs
 
 # After a refusal of the call, such as a proxy's, a worker uses the separate calls for this long.
 REFUSED_SECONDS = 60
+# A larger result goes alone, because with its decisions it could exceed the limit of a request.
+RESULT_BYTE_COUNT_MAX = 2 << 20
 _MODE_VARIABLE = "RAFTORAL_STEP_CALLS"
 
 
@@ -109,7 +111,7 @@ class Finishes:
             raise UsageError(f"{_MODE_VARIABLE} is {self.mode!r}: set it to separate or task, or leave it unset")
         # A result must not wait while a codec encodes the decisions.
         runs.makes_forecasts = not self.mode and not self.worker.client.settings.codec
-        self.sticky_field = pb.FinishStepRequest(sticky_queue=self.worker.sticky_queue["name"]).SerializeToString()
+        self.common_fields = pb.FinishStepRequest(sticky_queue=self.worker.sticky_queue["name"], keeps_result=True).SerializeToString()
         self.rescue = Rescue()
         # The results that wait for a plain callback, because only there the code of a run can execute.
         self.due: list[tuple[str, Forecast, Delivery, Completed]] = []
@@ -118,7 +120,7 @@ class Finishes:
         worker, runs = self.worker, self.runs
         delivery, run_id = Delivery(execution.lease, report, execution.delivered), execution.task.workflow_execution.run_id
         is_offered = worker.client.limits.finishes_steps and self.mode != "separate" and execution.arrived >= self.resume_at
-        entry = runs.entry_of(run_id) if is_offered and len(delivery.data) <= JOINED_BYTE_COUNT_MAX else None
+        entry = runs.entry_of(run_id) if is_offered and len(delivery.data) <= RESULT_BYTE_COUNT_MAX else None
         if not entry or worker.is_stopping or runs.free_count() <= len(self.due):
             delivery.send()
         elif entry.forecast and entry.forecast.step is execution.step:
@@ -129,12 +131,12 @@ class Finishes:
             # A task that starts at once would split results which a polled one takes together.
             delivery.send()
         else:
-            _Finish(self, delivery).send()
+            _Finish(self, delivery, report.result).send()
 
     def decide_due(self) -> None:
         due, self.due = self.due, []
         for run_id, forecast, delivery, report in due:
-            finish = _Finish(self, delivery)
+            finish = _Finish(self, delivery, report.result)
             if speculation := self.speculation(run_id, forecast, delivery):
                 self.rescue.waiting = delivery
                 if fields := speculation.decide(report.result, len(delivery.data)):
@@ -156,7 +158,7 @@ class Finishes:
             return None
         point = runs.points.after(step)
         # An observer would remember what was only assumed.
-        if point.wait_count or point.is_barred or self.worker.observer or REFERENCE_ENCODING in delivery.data:
+        if point.wait_count or point.is_barred or self.worker.observer or entry.run.has_store and REFERENCE_ENCODING in delivery.data:
             return None
         # The attempt keeps its slot until the response, so the next step needs another one.
         if self.worker.steps.eager_slot_count() <= 0:
@@ -171,10 +173,10 @@ class _Finish:
 
     call: Call
 
-    def __init__(self, owner: Finishes, delivery: Delivery) -> None:
-        self.owner, self.delivery = owner, delivery
+    def __init__(self, owner: Finishes, delivery: Delivery, result: pb.Payloads) -> None:
+        self.owner, self.delivery, self.result = owner, delivery, result
         # Encoded messages merge when they are joined, and the request begins with the fields of the report.
-        self.data = delivery.data + owner.sticky_field
+        self.data = delivery.data + owner.common_fields
         self.speculation: Speculation | None = None
 
     def send(self) -> None:
@@ -196,4 +198,7 @@ class _Finish:
         if self.speculation:
             self.speculation.discard()
         if not error and response.HasField("workflow_task"):
+            for event in response.workflow_task.history.events if response.kept_event_id else ():
+                if event.event_id == response.kept_event_id:
+                    event.activity_task_completed_event_attributes.result.CopyFrom(self.result)
             self.owner.runs.take(response.workflow_task, sent)

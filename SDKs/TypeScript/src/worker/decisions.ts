@@ -25,8 +25,8 @@ import type { Stalls } from "./stalls";
 const OPEN_WORK_COUNT_MAX = 1_000;
 // The inputs that one workflow task sends. Further ones follow in the next.
 const INPUT_BYTE_COUNT_MAX = 1 << 20;
-/** The result, and also the decisions, of one `FinishStep`. Larger ones would gain little by sharing a call. */
-export const FINISH_BYTE_COUNT_MAX = 64 << 10;
+// The decisions of one `FinishStep`. Larger ones would gain little by sharing a call.
+const FINISH_BYTE_COUNT_MAX = 64 << 10;
 /** The answer to a completion brings tasks, so it must outlast the first slow commit. */
 export const COMPLETION_MILLISECONDS = 30_000;
 const REPEAT_MILLISECONDS_MIN = 2_000;

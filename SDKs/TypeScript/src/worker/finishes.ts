@@ -4,16 +4,18 @@
 import { UsageError } from "../errors";
 import type { Step } from "../replay/operations";
 import type { Run } from "../replay/run";
-import { encode, type SharedFields } from "../wire/protobuf";
+import { decode, encode, type SharedFields } from "../wire/protobuf";
 import type { FinishStepRequest, FinishStepResponse, Payloads } from "../wire/schema";
 import { Table } from "../wire/tables";
-import { FINISH_BYTE_COUNT_MAX, repeatMilliseconds, type Shared } from "./decisions";
+import { repeatMilliseconds, type Shared } from "./decisions";
 import type { Lease } from "./lease";
 import { type Finisher, insist, isOver } from "./reports";
 import { Speculation } from "./speculation";
 
 // For this long after a refusal, the worker uses Temporal's calls.
 const REFUSED_MILLISECONDS = 60_000;
+// A larger result goes alone, because with its decisions it could exceed the limit of a request.
+const RESULT_BYTE_COUNT_MAX = 2 << 20;
 
 function chosenCalls(): string {
   const choice = process.env.RAFTORAL_STEP_CALLS?.trim() ?? "";
@@ -32,13 +34,15 @@ export class Finishes implements Finisher {
   readonly speculations = new Table<string, Speculation>();
   private readonly calls = chosenCalls();
   private resumeAt = 0;
-  private readonly shared: SharedFields<FinishStepRequest> = { fields: { stickyQueue: this.runs.worker.stickyQueue.name } };
+  private readonly shared: SharedFields<FinishStepRequest> = {
+    fields: { stickyQueue: this.runs.worker.stickyQueue.name, keepsResult: true },
+  };
 
   constructor(private readonly runs: Shared) {}
 
   private takes({ client, task }: Lease, step: Step, request: Buffer): boolean {
     const { runs } = this;
-    if (!client.limits.finishesSteps || this.calls === "separate" || request.length > FINISH_BYTE_COUNT_MAX) return false;
+    if (!client.limits.finishesSteps || this.calls === "separate" || request.length > RESULT_BYTE_COUNT_MAX) return false;
     if (runs.worker.isStopping || !runs.cache.countMax || runs.freeCount() <= 0) return false;
     const entry = runs.entryOf(task.workflowExecution.runId);
     return entry !== undefined && !hasOtherStep(entry.run, step) && (!this.resumeAt || performance.now() >= this.resumeAt);
@@ -72,6 +76,9 @@ export class Finishes implements Finisher {
       if (speculation) this.speculations.delete(runId);
       speculation?.end(response, sent);
     }
+    const { keptEventId } = response;
+    const kept = keptEventId && response.workflowTask.history.events.find((event) => event.eventId === keptEventId);
+    if (kept) kept.activityTaskCompletedEventAttributes.result = decode("RespondActivityTaskCompletedRequest", request).result;
     if (response.workflowTask.taskToken.length) runs.take(response.workflowTask, tried);
     return true;
   }

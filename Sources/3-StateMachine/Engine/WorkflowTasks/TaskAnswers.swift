@@ -1,4 +1,5 @@
 import RaftoralEngineMessages
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 // The node that answers a worker makes the task from its own state.
@@ -45,6 +46,31 @@ extension WorkflowTaskPart {
             previousStartedEventID: run.state.previousStartedEventID, attempt: 1, history: page.events,
             nextPageToken: run.position(page.next), query: query,
             workflowExecutionTaskQueue: .normal(run.request.taskQueue.name))
+    }
+}
+
+extension Temporal.PollWorkflowTaskQueueResponse {
+    /// Removes the result of an activity from its event, and returns the id of that. Nil: no event has exactly this result.
+    package mutating func leaveOut(result: [UInt8], ofActivity scheduledEventID: Int64) -> Int64? {
+        let events = history
+        var fields = ProtobufFields(events[...])
+        var start = 0
+        while let (_, value) = try? fields.next() {
+            let end = events.count - fields.leftByteCount
+            defer { start = end }
+            guard case .bytes(let bytes) = value, bytes.count > result.count,
+                var event = try? Temporal.HistoryEvent(stored: Array(bytes)),
+                case .activityTaskCompletedEventAttributes(var completed)? = event.attributes,
+                completed.scheduledEventID == scheduledEventID, completed.result == result
+            else { continue }
+            completed.result = []
+            event.attributes = .activityTaskCompletedEventAttributes(completed)
+            var shorter = Array(events[..<start])
+            EventLog.append(event, to: &shorter)
+            history = shorter + events[end...]
+            return event.eventID
+        }
+        return nil
     }
 }
 

@@ -10,6 +10,8 @@ import RaftoralTemporalMessages
 // `StepService.FinishStep`, which joins two calls of Temporal's API for the workers of our SDKs.
 extension TemporalService {
     private static let decisionsCheck = PublicCall.checks[Temporal.RespondWorkflowTaskCompletedRequest.methodPath]
+    /// A shorter result is cheaper to send back than to leave out. A reference to a store is shorter, so its worker sees it.
+    private static let keptByteCountMin = 8 << 10
 
     func finishStep(_ call: any ServiceCall, _ request: FinishStepRequest) {
         guard let token = ownToken(request.taskToken) else { return translate(request, call, for: finishStep) }
@@ -26,10 +28,12 @@ extension TemporalService {
         {
             command.lastEventID = -1
         }
+        let kept = request.keepsResult && request.result.count >= Self.keptByteCountMin ? request.result : nil
         let number = dispatcher.completions.add(call, request, now: dispatcher.now)
         dispatcher.propose(.finishStep(command), in: namespace, by: call.principal) {
             dispatcher.completions.remove(number)
-            if let result = succeeded($0, of: token, call) { call.respond(response(toFinished: result, call)) }
+            guard let result = succeeded($0, of: token, call) else { return }
+            call.respond(response(toFinished: result, of: token, without: kept, call))
         }
     }
 
@@ -46,7 +50,10 @@ extension TemporalService {
     }
 
     /// The tasks are handed out already: a worker that has gone gives them back.
-    private func response(toFinished result: ExecutionResult, _ call: any ServiceCall) -> FinishStepResponse {
+    /// - Parameter kept: the result of the attempt, if its worker keeps that.
+    private func response(
+        toFinished result: ExecutionResult, of attempt: TaskToken, without kept: [UInt8]?, _ call: any ServiceCall
+    ) -> FinishStepResponse {
         switch result {
         case .decided(let step, let activities):
             if call.isCancelled { for token in activities { dispatcher.returns.requeue(activity: token) } }
@@ -56,8 +63,9 @@ extension TemporalService {
                 suggestContinueAsNew: step.suggestsContinueAsNew)
         case .task(let token):
             if call.isCancelled { dispatcher.returns.requeue(workflowTask: token) }
-            return FinishStepResponse(
-                workflowTask: dispatcher.workflowTaskAnswer(token, hasCache: true)?.encoded() ?? [])
+            guard var task = dispatcher.workflowTaskAnswer(token, hasCache: true) else { return FinishStepResponse() }
+            let keptEventID = kept.flatMap { task.leaveOut(result: $0, ofActivity: attempt.scheduledEventID) }
+            return FinishStepResponse(workflowTask: task.encoded(), keptEventID: keptEventID ?? 0)
         default: return FinishStepResponse()
         }
     }

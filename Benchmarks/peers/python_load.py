@@ -36,17 +36,18 @@ def jobs() -> Iterator[argparse.Namespace]:
         print("idle", flush=True)
 
 
-async def measure(arguments: argparse.Namespace, fibonacci: Callable[[str], Awaitable[int]]) -> None:
-    """`fibonacci` runs a workflow with the given id to its end."""
-    previous, expected = 1, 0
+async def measure(arguments: argparse.Namespace, run: Callable[[str], Awaitable[object]], expected: object = None) -> None:
+    """`run` runs a workflow with the given id to its end. By default, its result must be the Fibonacci number of its steps."""
+    previous, current = 1, 0
     for _ in range(arguments.steps):
-        previous, expected = expected, previous + expected
+        previous, current = current, previous + current
+    expected = current if expected is None else expected
     numbers = itertools.count()
     milliseconds: list[float] = []
 
     async def work(end: float) -> None:
         while (began := time.monotonic()) < end:
-            result = await fibonacci(f"fibonacci-{os.getpid()}-{next(numbers)}")
+            result = await run(f"fibonacci-{os.getpid()}-{next(numbers)}")
             assert result == expected, f"the result is {result}, not {expected}"
             milliseconds.append(1000 * (time.monotonic() - began))
 

@@ -32,8 +32,13 @@ CASES = {
     "signals": Work("signals", 10, AT_ONCE // 5),
     "parallel": Work("parallel", 10, AT_ONCE // 5),
     "temporal": Work("sequence", 1, AT_ONCE // 5),
+    "order": Work("order", 5, AT_ONCE // 2),
+    "models": Work("models", 1, 4),
+    "records": Work("records", 1, 4),
+    "text": Work("text", 1, 4),
 }
-DBOS_CASES = "one", "ten", "alone"
+VALUE_CASES = "order", "models", "records", "text"
+DBOS_CASES = "one", "ten", "alone", *VALUE_CASES
 DBOS_CONCURRENCIES = 1, 2, 4, 8, 16, 32, AT_ONCE
 STEP_CALLS = "RAFTORAL_STEP_CALLS"
 
@@ -118,7 +123,7 @@ def compare(arguments: argparse.Namespace, language: str, folder: pathlib.Path) 
     if arguments.release:
         unpack_release(arguments.release, language, packages)
     for case in arguments.cases or CASES:
-        if case == "temporal" and language != "python":
+        if case in ("temporal", *VALUE_CASES) and language != "python":
             continue
         has_dbos = language == "python" and case in DBOS_CASES and not arguments.no_dbos
         peers = {DBOS: servers(folder)[DBOS]} if has_dbos else {}

@@ -2,7 +2,7 @@
 
 A program of sdk_workers.py that gets only its MODE reads one job from each line: ADDRESS STEPS AT_ONCE SECONDS WARM_UP SHAPE.
 After `begin` and after `end` it waits for an empty line, while its clocks are read. It prints `idle` once it has disconnected.
-Durable functions, DBOS and Temporal's Python SDK can do this. Only the first have other shapes than `sequence`.
+Durable functions, DBOS and Temporal's Python SDK can do this. The last has only the shape `sequence`.
 For the writes of objects, SHAPE is the number of keys.
 """
 

@@ -38,6 +38,10 @@ const ORDERS = {
   add: (ctx, cents) => (ctx.state.cents += cents),
   log: (ctx, text, count) => void ctx.state.log.push(text.repeat(count)),
   tier: (ctx, tier) => void Object.assign(ctx.state, { tier }),
+  size: (_ctx, items) => items.length,
+  // The state and its log are two of the levels.
+  nest: (ctx, depth) =>
+    void Object.assign(ctx.state, { log: [Array.from({ length: depth - 2 }).reduce((inner) => [inner], "x")] }),
   key: (ctx) => ctx.key,
   clear: (ctx) => ctx.clear(),
   spoil: (ctx) => void ctx.state.log.push(effect),

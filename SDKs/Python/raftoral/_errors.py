@@ -117,6 +117,10 @@ class Unstorable(UsageError):
     """A value cannot be stored, or a strict app would not get it back as it is."""
 
 
+class NestedTooDeeply(Unstorable):
+    """A value is nested too deeply, or refers to itself."""
+
+
 class Unfit(UsageError, ValueError):
     """A stored value does not fit the type hint with which it is read."""
 

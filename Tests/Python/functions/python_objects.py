@@ -5,6 +5,7 @@ The app is not strict, and chooses that steps fail: neither may affect a method.
 
 import asyncio
 import contextlib
+import functools
 import json
 import os
 import sys
@@ -22,7 +23,7 @@ app = raftoral.App(OPTIONS["queue"], lease=OPTIONS["lease"], on_max_attempts="fa
 @dataclass
 class Balance:
     cents: int = 0
-    log: list[str] = field(default_factory=list)
+    log: list = field(default_factory=list)
     if OPTIONS.get("model"):
         tier: str = "basic"
 
@@ -68,6 +69,11 @@ def change(ctx, order):
             ctx.state.log.append(text * count)
         case ["tier", tier]:
             ctx.state.tier = tier
+        case ["size", items]:
+            return len(items)
+        case ["nest", depth]:
+            # The state and its log are two of the levels.
+            ctx.state.log = [functools.reduce(lambda inner, _: [inner], range(depth - 2), "x")]
         case ["key"]:
             return ctx.key
         case ["clear"]:

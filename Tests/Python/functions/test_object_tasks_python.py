@@ -1,6 +1,7 @@
 """Objects with the parts of Python that TypeScript lacks, and with code that changes. The worker runs in the test's process."""
 
 import asyncio
+import functools
 import os
 import uuid
 
@@ -8,6 +9,7 @@ import anyio
 import grpc
 import pytest
 import raftoral
+from raftoral._replay.objects import holder
 
 from functions.cart_shop import Shop, until
 from functions.sites import needs_raftoral
@@ -97,6 +99,40 @@ def test_a_step_that_changes_the_state_pauses(shop, cache_size, caplog):
         return await run.result()
 
     assert shop.run(work, cache=cache_size) == []
+
+
+@pytest.mark.parametrize("way", ["argument", "keyword", "closure", "default", "method", "partial"])
+def test_any_worker_finds_a_change_by_a_step_that_was_given_the_state(shop, caplog, way):
+    @shop.carts.method
+    async def leak(ctx):
+        items, step = ctx.state.items, ctx.options(name="append").step
+        await ctx.options(name="harmless").step(lambda: 1)
+        await {
+            "argument": lambda: step(lambda given: given.append("x"), items),
+            "keyword": lambda: step(lambda given: given.append("x"), given=items),
+            "closure": lambda: step(lambda: ctx.state.items.append("x")),
+            "default": lambda: step(lambda given=items: given.append("x")),
+            "method": lambda: step(items.append, "x"),
+            "partial": lambda: step(functools.partial(items.append, "x")),
+        }[way]()
+
+    async def work():
+        await leak.of("ada").start()
+        await until(lambda: "pauses: a step or a query has changed ctx.state" in caplog.text)
+
+    shop.run(work)
+
+
+def test_steps_that_cannot_reach_the_state_do_not_serialize_it(shop, monkeypatch):
+    async def charge(cents: int, account: uuid.UUID) -> int:
+        return cents
+
+    @shop.carts.method
+    async def pay(ctx):
+        return [await ctx.step(charge, cents, ctx.state.token) for cents in range(3)]
+
+    monkeypatch.setattr(holder, "_fingerprint", (seen := []).append)
+    assert shop.run(lambda: pay.of("ada").call()) == [0, 1, 2] and not seen
 
 
 def test_a_change_of_a_cleared_state_stalls(shop, caplog):

@@ -160,6 +160,7 @@ class Context(Calls):
 
     def _check_reader(self, reader: object) -> None:
         self._run.check_access()
+        self._run.note_reader(reader, (), {})
         if inspect.iscoroutinefunction(reader):
             self._run.refuse("a query or a validator cannot wait: make it a plain def")
 

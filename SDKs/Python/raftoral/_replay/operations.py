@@ -157,6 +157,7 @@ class Step(Activity):
 
     def set_call(self, call: Call) -> None:
         self.call, body = call, call[0]
+        self.run.note_reader(*call)
         is_async_def = type(body) is FunctionType and body.__code__.co_flags & inspect.CO_COROUTINE
         self.needs_thread = not (is_async_def or inspect.iscoroutinefunction(body))
 

@@ -196,6 +196,10 @@ class Run(RunState):
         if holder:
             holder.set_seal(is_open=self.is_evicted or self.is_over())
 
+    def note_reader(self, body: object, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        if self.holder:
+            self.holder.note_reader(body, [*args, *kwargs.values()])
+
     def has_foreign_change(self) -> bool:
         return self.holder is not None and not self.is_evicted and self.holder.is_seal_broken()
 

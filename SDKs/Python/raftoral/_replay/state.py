@@ -103,6 +103,9 @@ class RunState(RunLoop):
         """Where the code is, in terms that an edit elsewhere does not change."""
         return f"{self.woken_by}/{self.last_action}"
 
+    def note_reader(self, body: object, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        """A step, a query or a validator will run beside its code."""
+
     def has_foreign_change(self) -> bool:
         """Whether something else than its code has changed the state of its object."""
         return False

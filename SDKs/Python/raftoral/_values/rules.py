@@ -9,7 +9,7 @@ import types
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
-from .._errors import Unfit, Unstorable, UsageError
+from .._errors import NestedTooDeeply, Unfit, Unstorable, UsageError
 from .._wire import schema as pb
 from .._wire.formats import NEWEST_FORMAT, Format
 from .._wire.names import NOTES_KEY, SEALED_NOTES_KEY
@@ -123,9 +123,10 @@ class Rules(Format):
         try:
             short = None if self.normalizes_fields else notes.write_short(value, declared, self.refuses_losses, self.sorts_sets)
             stored = short or notes.write(value, declared, self.refuses_losses, self.sorts_sets, self.normalizes_fields)
+        except TooDeep as problem:
+            raise NestedTooDeeply(f"{what} cannot be stored: {problem}. {problem.remedy}") from None
         except Problem as problem:
-            remedy = problem.remedy if isinstance(problem, TooDeep) else plain.JSON_REMEDY
-            raise Unstorable(f"{what} cannot be stored: {problem}. {remedy}") from None
+            raise Unstorable(f"{what} cannot be stored: {problem}. {plain.JSON_REMEDY}") from None
         if stored.loss and self.refuses_losses:
             raise Unstorable(f"{what} cannot be stored: {stored.loss}. {stored.loss.remedy}")
         plain.put_json(stored.data, payload)

@@ -83,6 +83,9 @@ class WatchedRun(Run):
     """It sees each call of its code's first execution as a profiler does. So it replaces nothing, and no import escapes it."""
 
     def settle(self) -> None:
+        # A step could also reach the state through a global or a context variable.
+        if self.holder:
+            self.holder.is_exposed = True
         # Python has room for only one profiler.
         if self.is_replaying or self.is_evicted or not self.rules.checks_mistakes or sys.getprofile():
             return Run.settle(self)

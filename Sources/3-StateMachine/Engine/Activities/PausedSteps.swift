@@ -181,6 +181,8 @@ extension ExecutionCommand.AnswerStep: EngineCommand {
             )
         }
         try Validation.refuse(for: Validation.payload(result.count, within: run.limits))
+        try Validation.refuse(
+            for: ValueDepth.problem(in: result[...], of: "answer", if: run.limitsValueDepth(change.rules)))
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
             if let index { run.activities.take(self, at: index, &change) } else { try run.swift.take(self, change) }
             run.activities.didTake(self)

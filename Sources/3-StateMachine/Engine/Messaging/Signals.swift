@@ -194,6 +194,7 @@ extension ExecutionCommand.Signal: AnyLevelCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let found = try engine.find(request.workflowExecution)
+        try Validation.refuse(for: request.depthProblem(if: found.limitsValueDepth(engine.rules)))
         if try found.chosenIDs.isRepeated(request, change) { return .done }
         if found.signals.knows(request.requestID, engine.rules), !found.isRunning {
             reached("a repeated signal meets a run that has ended")

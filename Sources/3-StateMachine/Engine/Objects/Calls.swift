@@ -84,6 +84,9 @@ package struct CallPart: RunPart {
                 "Conflict", "has changed since the call read it, so nothing is stored: call again with a new id")
         }
         if let value, let reason = ObjectState.problem(in: value) { return failure("BadState", reason) }
+        if let value, change.rules.limitsValueDepth, ValueDepth.isExceeded(by: value[...]) {
+            return failure("BadState", "would be \(ValueDepth.excess)")
+        }
         run.callMemory.written = value
         return nil
     }

@@ -25,6 +25,7 @@ package struct RunStarts {
         if !request.versioningOverride.isEmpty { _ = try versioning(for: start) }
         if change.injectedBugs.contains(.checksQuotaFirst) { try engine.scope.requireQuota() }
         let last = engine.lookUp(workflowID: request.workflowID)
+        try start.requireDepth(after: last, in: engine)
         if let result = try engine.objects.admit(start, after: last, &change) { return result }
         let isReplacement = last?.isRunning == true
         if let last {

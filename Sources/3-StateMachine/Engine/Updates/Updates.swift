@@ -485,6 +485,7 @@ extension ExecutionCommand.Update: AnyLevelCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let updateID = request.request?.meta?.updateID ?? ""
         let named = try engine.find(request.workflowExecution)
+        try Validation.refuse(for: request.depthProblem(if: named.limitsValueDepth(engine.rules)))
         if request.firstExecutionRunID.isEmpty || request.firstExecutionRunID == named.state.firstRunID,
             let repeated = try named.chosenIDs.endedRun(thatTook: request.request, change)
         {

@@ -170,6 +170,9 @@ struct ScheduleCalls {
         var start = action.request
         if !action.workflowID.isEmpty { start.workflowID = policies.workflowID(prefix: action.workflowID, at: 0) }
         if let problem = Validation.start(start, limits) { return problem }
+        if let problem = ValueDepth.problem(in: start.input[...], of: "action", if: start.namesSDKFormat) {
+            return problem
+        }
         start.shortenDurations()
         definition.action.retryPolicy = start.retryPolicy
         guard action.taskQueue?.name == Execution.functionQueue else { return nil }

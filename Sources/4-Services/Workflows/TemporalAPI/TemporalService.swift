@@ -154,6 +154,9 @@ package struct TemporalService: NamespaceService {
                 return call.respond(run.queryRejection(run.state.status))
             }
             if let function = run.function { return answer(call, query, of: function, run) }
+            let problem = ValueDepth.problem(
+                in: query.queryArgs[...], of: "query", if: run.limitsValueDepth(engine.rules))
+            guard call.accept(unless: problem) else { return }
             guard dispatcher.isLeading else { return call.sendToLeader() }
             dispatcher.queries.ask(call, query, of: run)
         }

@@ -1,10 +1,16 @@
 """A run that is the call of an object: it gets the state with its key, and stores it with its result."""
 
 from collections.abc import Sequence
+from datetime import date, datetime, timedelta
+from decimal import Decimal
+from types import FunctionType
 from typing import Any
+from uuid import UUID
+
+import pydantic_core
 
 from ... import _values as values
-from ..._errors import Failed, Unfit, UsageError
+from ..._errors import Failed, NestedTooDeeply, Unfit, UsageError
 from ..._values import STATE_BYTE_COUNT_MAX, STRICT, UnknownFields, admits, failure_of
 from ..._wire import schema as pb
 from ..._wire.messages import command
@@ -15,6 +21,7 @@ from ..state import RunState, marker
 
 _SERVER_IDENTITY = "history-service"
 _REFUSALS = "UnknownMethod", "BadArguments"
+_IMMUTABLE = {type(None), bool, int, float, str, bytes, Decimal, UUID, date, datetime, timedelta}
 
 
 def grant_in(events: Sequence[pb.HistoryEvent]) -> pb.HistoryEvent | None:
@@ -39,9 +46,13 @@ def _method_name(packed: pb.Payloads) -> str:
 
 def _fingerprint(state: object) -> int:
     try:
-        return hash(values.to_json(state))
-    except UsageError:
+        return hash(pydantic_core.to_json(state, round_trip=True, bytes_mode="hex", fallback=repr))
+    except pydantic_core.PydanticSerializationError:
         return hash(repr(state))
+
+
+def _bad_state(reason: str) -> pb.Command:
+    return command("fail_workflow_execution", failure=failure_of(Failed(reason, type="BadState")))
 
 
 async def _fail(refusal: Failed) -> None:
@@ -58,6 +69,8 @@ class Holder:
     refusal: Failed | None = None
     # A hash of the state as the code has left it.
     seal: int | None = None
+    # Other code than the method may have got a part of the state. Until then it needs no seal.
+    is_exposed = False
 
     def __init__(self, workflow_id: str, objects: ClassDefinition, events: Sequence[pb.HistoryEvent], task_count: int) -> None:
         """`task_count` is the number of completed workflow tasks."""
@@ -122,8 +135,15 @@ class Holder:
         self.cleared += ((self.state, _fingerprint(self.state)),)
         self.renew(run)
 
+    def note_reader(self, body: object, arguments: list[object]) -> None:
+        if type(body) is not FunctionType or body.__closure__:
+            self.is_exposed = True
+        else:
+            given = [*arguments, *(body.__defaults__ or ()), *(body.__kwdefaults__ or {}).values()]
+            self.is_exposed |= not _IMMUTABLE.issuperset(map(type, given))
+
     def set_seal(self, is_open: bool) -> None:
-        self.seal = None if is_open else _fingerprint(self.state)
+        self.seal = None if is_open or not self.is_exposed else _fingerprint(self.state)
 
     def is_seal_broken(self) -> bool:
         return self.seal is not None and self.seal != _fingerprint(self.state)
@@ -140,10 +160,12 @@ class Holder:
 
     def close(self, closing: pb.Command, completion: pb.RespondWorkflowTaskCompletedRequest, payload_byte_count_max: int) -> pb.Command:
         """Adds the state to the task that completes the call. Returns the command that ends the call."""
-        if closing.command_type != pb.COMMAND_TYPE_COMPLETE_WORKFLOW_EXECUTION or (change := self.change()) is None:
-            return closing
+        try:
+            if closing.command_type != pb.COMMAND_TYPE_COMPLETE_WORKFLOW_EXECUTION or (change := self.change()) is None:
+                return closing
+        except NestedTooDeeply as error:
+            return _bad_state(str(error))
         if (size := change.ByteSize()) > (limit := min(STATE_BYTE_COUNT_MAX, payload_byte_count_max)):
-            reason = f"the state of '{self.object_id}' would have {size} bytes, and may have {limit}: divide it among several keys"
-            return command("fail_workflow_execution", failure=failure_of(Failed(reason, type="BadState")))
+            return _bad_state(f"the state of '{self.object_id}' would have {size} bytes, and may have {limit}: divide it among several keys")
         completion.commands.append(marker(STATE_NAME, state=change))
         return closing

@@ -1,6 +1,6 @@
 // A run that holds the key of an object: its method, and the state from the key's signal to the completion's marker.
 
-import { Failed, Unfit, UsageError } from "../../errors";
+import { Failed, TooDeep, Unfit, UsageError } from "../../errors";
 import type { Context } from "../../types";
 import { droppedNames, isSame, type Loaded, watchUnknown } from "../../values/models";
 import { pathText } from "../../values/paths";
@@ -100,6 +100,15 @@ export class Holder {
 
   /** The marker for a call that completes, if it has changed the state. */
   write(): Init<Command> | Failed | undefined {
+    try {
+      return this.change();
+    } catch (error) {
+      if (error instanceof TooDeep) return new Failed(error.message, { type: "BadState" });
+      throw error;
+    }
+  }
+
+  private change(): Init<Command> | Failed | undefined {
     const [{ stored, loaded }, blank] = [this, this.blank];
     const { model } = this.served;
     const { state } = this;

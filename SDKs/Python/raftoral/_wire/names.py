@@ -40,8 +40,10 @@ DELAY_HEADER = "raftoral-delay"
 WAKE_SIGNAL = "raftoral/wake"
 # The marker with the drawn values and the taken signals of a workflow task.
 SEEN_MARKER = "raftoral/seen"
-# The marker of a signal that was set aside.
+# The marker of a signal that a wait has passed over, because it did not fit.
 UNFIT_MARKER = "raftoral/unfit"
+# With `EVENT/NAME`, the signal that discards the unfit signals NAME through that event.
+DISCARD_PREFIX = "raftoral/discard/"
 # The marker that names the awaited signals.
 WAIT_MARKER = "raftoral/wait"
 # The type of a map's batch, and the name of its signals in both directions.

@@ -42,8 +42,10 @@ package enum SDKName {
     package static let wakeSignal = "raftoral/wake"
     /// The marker with the drawn values and the taken signals of a workflow task.
     package static let seenMarker = "raftoral/seen"
-    /// The marker of a signal that was set aside.
+    /// The marker of a signal that a wait has passed over, because it did not fit.
     package static let unfitMarker = "raftoral/unfit"
+    /// With `EVENT/NAME`, the signal that discards the unfit signals NAME through that event.
+    package static let discardPrefix = "raftoral/discard/"
     /// The marker that names the awaited signals.
     package static let waitMarker = "raftoral/wait"
     /// The type of a map's batch, and the name of its signals in both directions.

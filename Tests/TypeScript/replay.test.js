@@ -59,9 +59,9 @@ test("a run stays as strict as it began, and an unknown flag stalls it", async (
   }
 });
 
-test("no app lets one branch take the timer of another, and a stored run that was not strict keeps its timers", async () => {
+test("a stored strict run stalls at a timer of another length, and one that was not strict keeps its timers", async () => {
   const sleeps = (run, ...spans) => deployed(run, (ctx) => Promise.all(spans.map((span) => ctx.sleep(span))), { strict: false });
-  const [run, stored] = [new OneRun(), OneRun.stored([2])];
+  const [run, stored] = [OneRun.stored([2, 1000]), OneRun.stored([2])];
   for (const one of [run, stored]) await sleeps(one, "1h", "3d");
   match((await sleeps(run, "3d", "1h")).stall.message, /records sleep-1 with/);
   match((await sleeps(run, "1h", "5d", "3d")).stall.message, /records sleep-2 with/);

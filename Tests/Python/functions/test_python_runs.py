@@ -38,6 +38,8 @@ def test_a_run_follows_its_recorded_format_and_stalls_at_an_unknown_one(history,
         await ctx.sleep(len(history.events))
 
     assert decide(history, work, strict) is None and flags(history) == [3, 1000][: 1 + strict]
+    assert decide(history, work, not strict) is None
+    flags(history)[:] = [2, 1000]
     assert "sleep-1 of 3 s" in str(decide(history, work, not strict))
     flags(history)[:] = [2]
     assert decide(history, work) is None
@@ -234,7 +236,7 @@ def test_a_block_uses_its_own_connection(processes, address):
 
 
 @needs_raftoral
-@pytest.mark.parametrize("change", ["draw", "wait", "length"])
+@pytest.mark.parametrize("change", ["draw", "wait", "timeout"])
 def test_a_repair_ends_the_stall_of_a_changed_run(processes, address, change):
     app, changes = raftoral.App(f"repaired-{change}"), []
 
@@ -243,17 +245,17 @@ def test_a_repair_ends_the_stall_of_a_changed_run(processes, address, change):
         await ctx.step(int)
         count = len([ctx.uuid() for _ in range(1 + ("draw" in changes))])
         if "wait" not in changes:
-            await ctx.receive("end", timeout=None if change == "wait" else 3600 + ("length" in changes))
+            await ctx.receive("end", timeout=None if change == "wait" or "timeout" in changes else 3600)
         return count
 
     async def main(site):
         async with app.serve(address, cache=0), asyncio.timeout(PATIENCE):
             await asyncio.to_thread(site.await_events, run := await work.start(), "workflow_task_completed", 2)
             changes.append(change)
-            await run.signal("other" if change == "length" else "end")
+            await run.signal("other" if change == "timeout" else "end")
             assert "TMPRL1100" in (await asyncio.to_thread(site.stall, run)).message
             await asyncio.to_thread(site.command, "workflow", "repair", run.id, "--yes")
-            if change == "length":
+            if change == "timeout":
                 await run.signal("end")
             assert await work.handle(run.id).result() == 1 + (change == "draw")
 

@@ -27,7 +27,7 @@ from .internals import calling_line, running_loop
 from .loop import current_task
 from .maps.batches import Batches
 from .maps.plan import plan_map
-from .operations import CancelRequest, now
+from .operations import TIMER_SECONDS_MIN, CancelRequest, now
 from .run import ContinueAsNew, Run
 from .saga import SagaState, is_within_saga
 from .signals import NOTHING
@@ -75,7 +75,11 @@ class Context(Calls):
         if self._run.is_abandoned:
             await self._never()
         self._run.check_access()
-        await asyncio.sleep(seconds(span))
+        await asyncio.sleep(self._wait_seconds(span))
+
+    def _wait_seconds(self, span: Duration) -> float:
+        """For a time that has passed, asyncio starts no timer. Another length would then add or remove a wait."""
+        return max(seconds(span), TIMER_SECONDS_MIN) if self._run.rules.extends_waits else seconds(span)
 
     async def now(self) -> datetime:
         """The server's time in UTC. It is recorded as a step, so a replay gets the same value."""
@@ -111,7 +115,7 @@ class Context(Calls):
         run.check_access()
         if (value := run.signals.take(run, name, type)) is not NOTHING:
             return value
-        limit = asyncio.timeout(None if timeout is None else seconds(timeout))
+        limit = asyncio.timeout(None if timeout is None else self._wait_seconds(timeout))
         run.timed_signal = name
         try:
             async with limit:

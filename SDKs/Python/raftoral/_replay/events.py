@@ -12,7 +12,7 @@ from .context import Context
 from .ids import well_formed
 from .object_ids import is_call_id
 from .objects.context import ObjectContext
-from .operations import Activity, CancelRequest, Child, Step, recorded_id
+from .operations import Activity, CancelRequest, Child, Step, Timer, recorded_id
 from .order import Order
 from .raised import step_error
 from .run import Run
@@ -199,18 +199,20 @@ def _cancel_failed(run: Run, event: pb.RequestCancelExternalWorkflowExecutionFai
 
 @_on("timer_started")
 def _timer_started(run: Run, event: pb.TimerStartedEventAttributes, event_id: int) -> None:
-    match(run, event.timer_id, event_id)
+    if isinstance(timer := match(run, event.timer_id, event_id), Timer):
+        timer.recorded_seconds += event.start_to_fire_timeout.seconds + event.start_to_fire_timeout.nanos / 1e9
 
 
 @_on("timer_fired")
 def _timer_fired(run: Run, event: pb.TimerFiredEventAttributes, _: int) -> None:
-    run.recorded.pop(event.started_event_id).end()
+    timer = run.recorded.pop(event.started_event_id)
+    timer.fire() if isinstance(timer, Timer) else timer.end()
 
 
 @_on("timer_canceled")
 def _timer_withdrawn(run: Run, event: pb.TimerCanceledEventAttributes, event_id: int) -> None:
     _withdrawn(run, run.recorded[event.started_event_id], event_id)
-    _timer_fired(run, event, event_id)
+    run.recorded.pop(event.started_event_id).end()
 
 
 @_on("signal_external_workflow_execution_initiated")

@@ -41,8 +41,6 @@ OWN_ENDS = {
     pb.EVENT_TYPE_WORKFLOW_EXECUTION_CANCELED,
     pb.EVENT_TYPE_WORKFLOW_EXECUTION_CONTINUED_AS_NEW,
 }
-# Servers shorten longer timers, each in its own way.
-_TIMER_SECONDS_MAX = 50 * 365 * 86_400
 
 
 def feed(run: Run, events: Sequence[pb.HistoryEvent]) -> None:
@@ -151,10 +149,6 @@ def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -
     return audit if run.rules.checks_replay else None
 
 
-def _lasts(timer: Timer, span: float) -> bool:
-    return abs(min(span, _TIMER_SECONDS_MAX) - min(timer.seconds, _TIMER_SECONDS_MAX)) < 0.0015
-
-
 class _Audit:
     """Finds the changes of code that the ids of operations do not show."""
 
@@ -163,7 +157,7 @@ class _Audit:
         self.held_counts: dict[int, int] = {}
         # The last completed workflow task, and how many more commands today's code would have sent in it.
         self.completed_id = self.surplus_count = 0
-        # The timers of another length, with their recorded seconds.
+        # Unless waits may change their lengths: the timers of another length, with their recorded seconds.
         self.timers: dict[Timer, float] = {}
         # Those among them that the last completed workflow task has started.
         self.fresh_timers: list[Timer] = []
@@ -184,10 +178,8 @@ class _Audit:
         elif kind in _OPERATIONS and not run.recorded[event.event_id].is_part:
             self.surplus_count -= 1
             if isinstance(timer := run.recorded[event.event_id], Timer):
-                recorded = event.timer_started_event_attributes.start_to_fire_timeout
-                span = recorded.seconds + recorded.nanos / 1e9
-                if not _lasts(timer, span):
-                    self.timers[timer] = span
+                if not (run.rules.extends_waits or timer.lasts(timer.recorded_seconds)):
+                    self.timers[timer] = timer.recorded_seconds
                     self.fresh_timers.append(timer)
             elif run.order:
                 run.order.compare(run.recorded[event.event_id], event)
@@ -200,7 +192,7 @@ class _Audit:
             timer = self.fresh_timers.pop()
             # The recorded length is that of a timer which has found no record, or one of another length. So it is that timer's.
             for other in *self.run.unsent.values(), *self.timers:
-                if isinstance(other, Timer) and other.name == timer.name and _lasts(other, self.timers[timer]):
+                if isinstance(other, Timer) and other.name == timer.name and other.lasts(self.timers[timer]):
                     raise changed(timer.event_id, f"{timer.id} of {self.timers[timer]:g} s", "gives it to another wait")
 
     def end(self, is_closed: bool) -> None:

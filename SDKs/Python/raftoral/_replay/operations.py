@@ -29,6 +29,9 @@ _ID = _Schedule.DESCRIPTOR.fields_by_name["activity_id"].number
 _TYPE_FIELD = pb.Command(command_type=pb.COMMAND_TYPE_SCHEDULE_ACTIVITY_TASK).SerializeToString()
 _EAGER_FIELD = _Schedule(request_eager_execution=True).SerializeToString()
 _TICKET_BYTE_COUNT = 8
+TIMER_SECONDS_MIN = 0.001
+# Servers shorten longer timers, each in its own way.
+_TIMER_SECONDS_MAX = 50 * 365 * 86_400
 _INPUT = _Schedule.DESCRIPTOR.fields_by_name["input"].number
 _PAYLOADS = pb.Payloads.DESCRIPTOR.fields_by_name["payloads"].number
 _METADATA, _DATA = (pb.Payload.DESCRIPTOR.fields_by_name[name].number for name in ("metadata", "data"))
@@ -258,22 +261,47 @@ class CancelRequest(Operation):
 
 
 class Timer(Operation):
-    """It stands in for an `asyncio.TimerHandle`, and is cancelled at once."""
+    """It stands in for an `asyncio.TimerHandle`, and is cancelled at once.
+
+    The history decides how long it runs. If it fires before the length that the code asks for, it starts again for the rest.
+    """
 
     is_work = False
     due: float
     callback: Callable[[], object]
     context: contextvars.Context
     summary = ""
+    # The sum of its recorded lengths.
+    recorded_seconds = 0.0
 
     def __init__(self, run: RunState, purpose: str, delay: float) -> None:
         super().__init__(run, well_formed(run.next_id(purpose)), purpose)
-        self.seconds = max(round(delay, 3), 0.001)
+        self.seconds = max(round(delay, 3), TIMER_SECONDS_MIN)
 
     def write(self, completion: pb.RespondWorkflowTaskCompletedRequest) -> None:
-        completion.commands.append(command("start_timer", timer_id=self.id, start_to_fire_timeout=duration(self.seconds)))
+        rest = duration(round(self.seconds - self.recorded_seconds, 3))
+        completion.commands.append(command("start_timer", timer_id=self.id, start_to_fire_timeout=rest))
         if self.summary:
             values.put(shortened(self.summary), completion.commands[-1].user_metadata.summary)
+
+    def lasts(self, seconds: float) -> bool:
+        return abs(min(seconds, _TIMER_SECONDS_MAX) - min(self.seconds, _TIMER_SECONDS_MAX)) < 0.0015
+
+    def fire(self) -> None:
+        """The first workflow task that completes after this event decides for all versions of the code.
+
+        A pin records a longer wait, because something else may end that before its further timer is sent.
+        """
+        run, key = self.run, f"timer {self.event_id}"
+        if run.rules.extends_waits and not self.is_unwanted:
+            excess = round(1_000 * (min(self.seconds, _TIMER_SECONDS_MAX) - self.recorded_seconds))
+            if excess > 1 and not run.is_replaying:
+                run.pin(key, values.pack(excess).payloads[0])
+            if (rest := run.pinned(key)) is not None:
+                self.seconds = max(self.seconds, self.recorded_seconds + values.take(rest) / 1_000)
+                self.event_id, run.unsent[self.id] = 0, self
+                return
+        self.end()
 
     def when(self) -> float:
         return self.due

@@ -53,7 +53,7 @@ class Format:
         self.normalizes_fields = number == 2 and not is_strict
 
         is_checked = number >= 3 or is_strict
-        # A renamed field, a removed patch, a moved signal, a timer of another length and a surplus command stall the run.
+        # A renamed field, a removed patch, a moved signal and a surplus command stall the run.
         self.checks_changes = is_checked
         # A saga or a task group knows its own tasks, and stalls the run if that is unclear.
         self.checks_blocks = is_checked
@@ -77,6 +77,8 @@ class Format:
         self.has_dates = since_3
         # In development, clocks, random values, I/O and changed arguments stall the run.
         self.checks_mistakes = since_3
+        # The length of a wait may change. Without this, a running wait of another length is a change like any other.
+        self.extends_waits = since_3
 
         # These are all that the option `strict` decides: values that lose a part, and repeated steps without ids.
         self.refuses_losses = is_strict

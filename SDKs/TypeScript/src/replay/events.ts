@@ -2,6 +2,7 @@
 
 import { RunFailed, StepFailed } from "../errors";
 import { ending, errorOf } from "../values/failures";
+import { lengthOf } from "../wire/durations";
 import { MAP_NAME, PAUSE_SOURCE, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL } from "../wire/names";
 import { isCallId } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
@@ -12,7 +13,7 @@ import { recordedId } from "./ids";
 import { batchFunction } from "./maps/batch";
 import { CALL_REMEDY } from "./objects/calls";
 import type { Operation } from "./operation";
-import { type Activity, CANCEL_PREFIX, type Child, labelOf, Step, type Wait } from "./operations";
+import { type Activity, CANCEL_PREFIX, type Child, labelOf, Step, Wait } from "./operations";
 import { inheritProgress } from "./progress";
 import type { Run } from "./run";
 import { mismatch } from "./verdict";
@@ -145,8 +146,15 @@ const HANDLERS: Handlers = {
   activityTaskCanceled: stepFailed,
   activityTaskCancelRequested: (run, event, id) => withdrawn(run, run.recorded.get(event.scheduledEventId), id),
 
-  timerStarted: (run, event, id) => match(run, event.timerId, id),
-  timerFired: (run, event) => ended<Wait>(run, event.startedEventId)?.expire(),
+  timerStarted(run, event, id) {
+    const timer = match(run, event.timerId, id);
+    if (timer instanceof Wait) timer.recordedSpan += lengthOf(event.startToFireTimeout);
+  },
+  timerFired(run, event) {
+    const timer = ended<Operation & Pick<Wait, "expire">>(run, event.startedEventId);
+    if (timer instanceof Wait) timer.fire();
+    else timer?.expire();
+  },
   timerCanceled: (run, event, id) => withdrawn(run, ended(run, event.startedEventId), id),
 
   signalExternalWorkflowExecutionInitiated: (run, event, id) => match(run, event.control, id),

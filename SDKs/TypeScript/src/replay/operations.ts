@@ -9,7 +9,7 @@ import { STEP_ID_KEY, TICKET_ENCODING, UNDOES_KEY } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import { type Command, CommandType, type Header, ParentClosePolicy, type Payload, type Payloads } from "../wire/schema";
 import { checkNames } from "../wire/settings";
-import { bytesOf, labelled, put, sizeOf } from "../wire/values";
+import { bytesOf, labelled, put, sizeOf, take } from "../wire/values";
 import { command } from "./commands";
 import { recordedId, type StepIdentity, storable } from "./ids";
 import { Variables } from "./isolation";
@@ -24,6 +24,8 @@ const TICKET = labelled(TICKET_ENCODING);
 const TICKET_PREFIX = randomBytes(6).toString("base64");
 /** Begins the id of `ctx.cancel`, which names the other run. So changed code cannot take it for a request to a third. */
 export const CANCEL_PREFIX = "cancel ";
+// Servers shorten very long timers, so all lengths beyond this count as equal.
+const TIMER_MILLISECONDS_MAX = 50 * 365 * 86_400_000;
 let ticketCount = 0;
 
 export function checkChoice(onMaxAttempts: unknown): void {
@@ -219,12 +221,17 @@ export class Child extends Operation {
   }
 }
 
-/** A sleep, or a wait for a signal or a condition. With a `span` it has a timer. */
+/**
+ * A sleep, or a wait for a signal or a condition. With a `span` it has a timer.
+ * The history decides how long that runs. If it fires before the length that the code asks for, it starts again for the rest.
+ */
 export class Wait extends Operation {
   declare readonly run: RunState;
   isWork = false;
   /** Of its timer, in milliseconds. */
   readonly span: number;
+  /** The sum of the timer's recorded lengths. */
+  recordedSpan = 0;
   signalName?: string;
   expire = (): void => this.end();
 
@@ -239,6 +246,31 @@ export class Wait extends Operation {
     const timer = span === undefined ? undefined : { timerId: id, startToFireTimeout: duration(span) };
     super(run, id, timer && command("startTimer", timer));
     this.span = timer ? lengthOf(timer.startToFireTimeout) : Infinity;
+  }
+
+  /** The milliseconds that the code asks for beyond the recorded ones. Rounding does not count. */
+  excess(): number {
+    const excess = Math.min(this.span, TIMER_MILLISECONDS_MAX) - Math.min(this.recordedSpan, TIMER_MILLISECONDS_MAX);
+    return Math.abs(excess) > 1 ? excess : 0;
+  }
+
+  /**
+   * The first workflow task that completes after this event decides for all versions of the code.
+   * A pin records a longer wait, because something else may end that before its further timer is sent.
+   */
+  fire(): void {
+    const { run, id } = this;
+    const key = `timer ${this.eventId}`;
+    const mayContinue = run.rules.extendsWaits && run.open.has(id);
+    if (mayContinue && !run.isReplaying && this.excess() > 0) run.pin(key, put(this.excess()));
+    const rest = mayContinue && run.pinned(key);
+    if (rest) {
+      this.eventId = 0;
+      this.command = command("startTimer", { timerId: id, startToFireTimeout: duration(Number(take(rest))) });
+      run.unsent.add(this);
+    } else {
+      this.expire();
+    }
   }
 
   describe(): string {

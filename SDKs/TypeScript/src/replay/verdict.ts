@@ -1,7 +1,6 @@
 // Decides whether changed code still fits a history. Workers, their copies and `testing.replay` all get this verdict.
 
 import { Mismatch } from "../errors";
-import { lengthOf } from "../wire/durations";
 import { SEEN_MARKER } from "../wire/names";
 import { EventType, type HistoryEvent } from "../wire/schema";
 import { unpack } from "../wire/values";
@@ -10,8 +9,6 @@ import type { Wait } from "./operations";
 import type { Run } from "./run";
 import type { Seen, SeenRecord } from "./seen";
 
-// Servers shorten very long timers, so all lengths beyond this count as equal.
-const TIMER_MILLISECONDS_MAX = 50 * 365 * 86_400_000;
 const ENDS = /^WORKFLOW_EXECUTION_(COMPLETED|FAILED|CANCELED|CONTINUED_AS_NEW)$/;
 
 /** Diagnosis and repairs read the beginning of the message. A bug that has ended the function is thrown instead. */
@@ -38,7 +35,7 @@ export class Verdict {
   /** The timers whose end the code has seen, by the ids of their first events. Their lengths no longer matter. */
   private readonly pastTimers = new Set<number>();
   /** What today's code would have sent in the last workflow task. */
-  private task?: { eventId: number; unsent: Operation[]; heldCount: number; hasEnded: boolean };
+  private task?: { eventId: number; unsent: Set<Operation>; heldCount: number; hasEnded: boolean };
 
   constructor(
     private readonly run: Run,
@@ -86,7 +83,7 @@ export class Verdict {
 
   private beginTask(eventId: number): void {
     const { run } = this;
-    if (run.rules.checksChanges) this.task = { eventId, unsent: [...run.unsent], heldCount: 0, hasEnded: run.hasEnded() };
+    if (run.rules.checksChanges) this.task = { eventId, unsent: new Set(run.unsent), heldCount: 0, hasEnded: run.hasEnded() };
   }
 
   /** Code that does more in the past than the history has may have lost a wait. */
@@ -95,7 +92,7 @@ export class Verdict {
     const { eventId, unsent, heldCount, hasEnded } = this.task;
     this.task = undefined;
     if (hasEnded) throw differs(this.run, eventId, "records that the run went on, but the function has ended");
-    const missing = unsent.filter((operation) => !operation.eventId && !operation.isPart);
+    const missing = [...unsent].filter((operation) => !operation.eventId && !operation.isPart);
     if (missing.length <= heldCount) return;
     throw differs(
       this.run,
@@ -104,12 +101,13 @@ export class Verdict {
     );
   }
 
-  private checkTimer({ eventId, timerStartedEventAttributes: { timerId, startToFireTimeout } }: HistoryEvent): void {
-    const before = Math.min(lengthOf(startToFireTimeout), TIMER_MILLISECONDS_MAX);
-    const wait = this.run.recorded.get(eventId) as Wait;
-    if (wait.isPart || !this.run.rules.checksChanges) return;
-    const now = Math.min(wait.span, TIMER_MILLISECONDS_MAX);
-    if (Math.abs(now - before) <= 1 || this.run.isClosed || this.pastTimers.has(eventId)) return;
-    throw differs(this.run, eventId, `records ${timerId} with ${before} ms, but the function now waits ${now} ms`);
+  private checkTimer({ eventId }: HistoryEvent): void {
+    const { run } = this;
+    const wait = run.recorded.get(eventId) as Wait;
+    // A timer that starts again has no event until then.
+    this.task?.unsent.delete(wait);
+    if (wait.isPart || run.rules.extendsWaits || !run.rules.checksChanges) return;
+    if (!wait.excess() || run.isClosed || this.pastTimers.has(eventId)) return;
+    throw differs(run, eventId, `records ${wait.id} with ${wait.recordedSpan} ms, but the function now waits ${wait.span} ms`);
   }
 }

@@ -50,7 +50,7 @@ export class Format {
 
   /** The code cannot catch the error of a schema, even for a value that has never fitted. */
   readonly stallsOnUnfit = this.number >= 3 || this.isStrict;
-  /** A replay checks patches, timers and the work of each task. Pins keep constants. All reserved attributes are refused. */
+  /** A replay checks patches and the work of each task. Pins keep constants. All reserved attributes are refused. */
   readonly checksChanges = this.number >= 3 || this.isStrict;
   /** A block must use its own context, and the loser of a race must not continue. */
   readonly checksBlocks = this.number >= 3 || this.isStrict;
@@ -67,6 +67,8 @@ export class Format {
   readonly comparesCalls = this.number >= 3;
   /** In development, clocks, random values and I/O in a function stall the run. */
   readonly checksMistakes = this.number >= 3;
+  /** The length of a wait may change. Without this, a running wait of another length is a change like any other. */
+  readonly extendsWaits = this.number >= 3;
 
   /** A value that would lose a part is refused. */
   readonly refusesLosses = this.isStrict;

@@ -17351,7 +17351,7 @@ const ProtobufCMessageDescriptor raftoral__engine__run_timeout__descriptor =
   (ProtobufCMessageInit) raftoral__engine__run_timeout__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__trouble__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__engine__trouble__field_descriptors[11] =
 {
   {
     "count",
@@ -17461,6 +17461,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__trouble__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "tried_milliseconds",
+    700,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Trouble, tried_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retry_count",
+    701,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Trouble, retry_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__trouble__field_indices_by_name[] = {
   6,   /* field[6] = build_id */
@@ -17470,13 +17494,16 @@ static const unsigned raftoral__engine__trouble__field_indices_by_name[] = {
   3,   /* field[3] = is_timeout */
   5,   /* field[5] = message */
   8,   /* field[8] = position */
+  10,   /* field[10] = retry_count */
   1,   /* field[1] = since_milliseconds */
   7,   /* field[7] = step */
+  9,   /* field[9] = tried_milliseconds */
 };
-static const ProtobufCIntRange raftoral__engine__trouble__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__trouble__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 700, 9 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__trouble__descriptor =
 {
@@ -17486,10 +17513,10 @@ const ProtobufCMessageDescriptor raftoral__engine__trouble__descriptor =
   "Raftoral__Engine__Trouble",
   "raftoral.engine",
   sizeof(Raftoral__Engine__Trouble),
-  9,
+  11,
   raftoral__engine__trouble__field_descriptors,
   raftoral__engine__trouble__field_indices_by_name,
-  1,  raftoral__engine__trouble__number_ranges,
+  2,  raftoral__engine__trouble__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__trouble__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -19740,7 +19767,7 @@ const ProtobufCMessageDescriptor raftoral__engine__workflow_update__descriptor =
   (ProtobufCMessageInit) raftoral__engine__workflow_update__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_workflow_task__field_descriptors[20] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_workflow_task__field_descriptors[21] =
 {
   {
     "scheduled_event_id",
@@ -19982,6 +20009,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_workflow_task__f
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_at_sdk",
+    700,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingWorkflowTask, is_at_sdk),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_workflow_task__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -19991,6 +20030,7 @@ static const unsigned raftoral__engine__pending_workflow_task__field_indices_by_
   16,   /* field[16] = extended_milliseconds */
   10,   /* field[10] = history_byte_count */
   8,   /* field[8] = identity */
+  20,   /* field[20] = is_at_sdk */
   4,   /* field[4] = original_scheduled_milliseconds */
   14,   /* field[14] = reasons_to_continue */
   9,   /* field[9] = request_id */
@@ -20005,13 +20045,14 @@ static const unsigned raftoral__engine__pending_workflow_task__field_indices_by_
   13,   /* field[13] = token_check */
   1,   /* field[1] = transient */
 };
-static const ProtobufCIntRange raftoral__engine__pending_workflow_task__number_ranges[4 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_workflow_task__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 160, 14 },
   { 560, 17 },
   { 570, 19 },
-  { 0, 20 }
+  { 700, 20 },
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descriptor =
 {
@@ -20021,10 +20062,10 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descri
   "Raftoral__Engine__PendingWorkflowTask",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingWorkflowTask),
-  20,
+  21,
   raftoral__engine__pending_workflow_task__field_descriptors,
   raftoral__engine__pending_workflow_task__field_indices_by_name,
-  4,  raftoral__engine__pending_workflow_task__number_ranges,
+  5,  raftoral__engine__pending_workflow_task__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_workflow_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

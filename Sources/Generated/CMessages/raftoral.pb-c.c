@@ -16011,7 +16011,7 @@ const ProtobufCMessageDescriptor raftoral__get_worker_limits_request__descriptor
   (ProtobufCMessageInit) raftoral__get_worker_limits_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_worker_limits_response__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__get_worker_limits_response__field_descriptors[11] =
 {
   {
     "history_events",
@@ -16133,6 +16133,18 @@ static const ProtobufCFieldDescriptor raftoral__get_worker_limits_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "paces_stalls",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetWorkerLimitsResponse, paces_stalls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_worker_limits_response__field_indices_by_name[] = {
   7,   /* field[7] = compensates_timeouts */
@@ -16142,14 +16154,16 @@ static const unsigned raftoral__get_worker_limits_response__field_indices_by_nam
   6,   /* field[6] = has_objects */
   1,   /* field[1] = history_bytes */
   0,   /* field[0] = history_events */
+  10,   /* field[10] = paces_stalls */
   4,   /* field[4] = pauses_steps */
   2,   /* field[2] = payload_bytes */
   3,   /* field[3] = takes_streams */
 };
-static const ProtobufCIntRange raftoral__get_worker_limits_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__get_worker_limits_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 30, 10 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__get_worker_limits_response__descriptor =
 {
@@ -16159,10 +16173,10 @@ const ProtobufCMessageDescriptor raftoral__get_worker_limits_response__descripto
   "Raftoral__GetWorkerLimitsResponse",
   "raftoral",
   sizeof(Raftoral__GetWorkerLimitsResponse),
-  10,
+  11,
   raftoral__get_worker_limits_response__field_descriptors,
   raftoral__get_worker_limits_response__field_indices_by_name,
-  1,  raftoral__get_worker_limits_response__number_ranges,
+  2,  raftoral__get_worker_limits_response__number_ranges,
   (ProtobufCMessageInit) raftoral__get_worker_limits_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -6044,7 +6044,9 @@ public struct Trouble: ComparedByEncoding {
         @usableFromInline var buildID: String
         @usableFromInline var step: String
         @usableFromInline var position: UInt32
-        init(count: Int32, sinceMilliseconds: Int64, cause: Temporal.WorkflowTaskFailedCause, isTimeout: Bool, failureType: String, message: String, buildID: String, step: String, position: UInt32) {
+        @usableFromInline var triedMilliseconds: Int64
+        @usableFromInline var retryCount: Int32
+        init(count: Int32, sinceMilliseconds: Int64, cause: Temporal.WorkflowTaskFailedCause, isTimeout: Bool, failureType: String, message: String, buildID: String, step: String, position: UInt32, triedMilliseconds: Int64, retryCount: Int32) {
             self.count = count
             self.sinceMilliseconds = sinceMilliseconds
             self.cause = cause
@@ -6054,6 +6056,8 @@ public struct Trouble: ComparedByEncoding {
             self.buildID = buildID
             self.step = step
             self.position = position
+            self.triedMilliseconds = triedMilliseconds
+            self.retryCount = retryCount
         }
     }
 
@@ -6098,13 +6102,23 @@ public struct Trouble: ComparedByEncoding {
         _read { yield _fields.position }
         _modify { _own(); yield &_fields.position }
     }
+    /// From protocol level 11 on; not 0: the run has stalled, and a worker last got its task then.
+    @inlinable public var triedMilliseconds: Int64 {
+        _read { yield _fields.triedMilliseconds }
+        _modify { _own(); yield &_fields.triedMilliseconds }
+    }
+    /// Likewise: the failures since the last event.
+    @inlinable public var retryCount: Int32 {
+        _read { yield _fields.retryCount }
+        _modify { _own(); yield &_fields.retryCount }
+    }
 
-    public init(count: Int32 = 0, sinceMilliseconds: Int64 = 0, cause: Temporal.WorkflowTaskFailedCause = .unspecified, isTimeout: Bool = false, failureType: String = "", message: String = "", buildID: String = "", step: String = "", position: UInt32 = 0) {
-        _fields = Fields(count: count, sinceMilliseconds: sinceMilliseconds, cause: cause, isTimeout: isTimeout, failureType: failureType, message: message, buildID: buildID, step: step, position: position)
+    public init(count: Int32 = 0, sinceMilliseconds: Int64 = 0, cause: Temporal.WorkflowTaskFailedCause = .unspecified, isTimeout: Bool = false, failureType: String = "", message: String = "", buildID: String = "", step: String = "", position: UInt32 = 0, triedMilliseconds: Int64 = 0, retryCount: Int32 = 0) {
+        _fields = Fields(count: count, sinceMilliseconds: sinceMilliseconds, cause: cause, isTimeout: isTimeout, failureType: failureType, message: message, buildID: buildID, step: step, position: position, triedMilliseconds: triedMilliseconds, retryCount: retryCount)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(count: _fields.count, sinceMilliseconds: _fields.sinceMilliseconds, cause: _fields.cause, isTimeout: _fields.isTimeout, failureType: _fields.failureType, message: _fields.message, buildID: _fields.buildID, step: _fields.step, position: _fields.position) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(count: _fields.count, sinceMilliseconds: _fields.sinceMilliseconds, cause: _fields.cause, isTimeout: _fields.isTimeout, failureType: _fields.failureType, message: _fields.message, buildID: _fields.buildID, step: _fields.step, position: _fields.position, triedMilliseconds: _fields.triedMilliseconds, retryCount: _fields.retryCount) }
 }
 
 extension Trouble: ProtobufMessage {
@@ -6130,11 +6144,15 @@ extension Trouble: ProtobufMessage {
             message: try FieldReader.text(raw.pointee.message, "raftoral.engine.Trouble.message"),
             buildID: try FieldReader.text(raw.pointee.build_id, "raftoral.engine.Trouble.build_id"),
             step: try FieldReader.text(raw.pointee.step, "raftoral.engine.Trouble.step"),
-            position: raw.pointee.position)
+            position: raw.pointee.position,
+            triedMilliseconds: raw.pointee.tried_milliseconds,
+            retryCount: raw.pointee.retry_count)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.retryCount != 0 { writer.varint(701, UInt64(truncatingIfNeeded: self.retryCount)) }
+        if self.triedMilliseconds != 0 { writer.varint(700, UInt64(truncatingIfNeeded: self.triedMilliseconds)) }
         if self.position != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.position)) }
         if !self.step.isEmpty { writer.text(8, self.step) }
         if !self.buildID.isEmpty { writer.text(7, self.buildID) }
@@ -7497,7 +7515,8 @@ public struct PendingWorkflowTask: ComparedByEncoding {
         @usableFromInline var deferralCount: Int32
         @usableFromInline var deferredMilliseconds: Int64
         @usableFromInline var timeoutEndMilliseconds: Int64
-        init(scheduledEventID: Int64, isTransient: Bool, attempt: Int32, scheduledMilliseconds: Int64, originalScheduledMilliseconds: Int64, taskQueue: Temporal.TaskQueue?, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, historyByteCount: Int64, suggestsContinueAsNew: Bool, isSpeculative: Bool, tokenCheck: UInt64, reasonsToContinue: [Temporal.SuggestContinueAsNewReason], deliveredUpdateIDs: [String], extendedMilliseconds: Int64, deferralCount: Int32, deferredMilliseconds: Int64, timeoutEndMilliseconds: Int64) {
+        @usableFromInline var isAtSdk: Bool
+        init(scheduledEventID: Int64, isTransient: Bool, attempt: Int32, scheduledMilliseconds: Int64, originalScheduledMilliseconds: Int64, taskQueue: Temporal.TaskQueue?, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, historyByteCount: Int64, suggestsContinueAsNew: Bool, isSpeculative: Bool, tokenCheck: UInt64, reasonsToContinue: [Temporal.SuggestContinueAsNewReason], deliveredUpdateIDs: [String], extendedMilliseconds: Int64, deferralCount: Int32, deferredMilliseconds: Int64, timeoutEndMilliseconds: Int64, isAtSdk: Bool) {
             self.scheduledEventID = scheduledEventID
             self.isTransient = isTransient
             self.attempt = attempt
@@ -7518,6 +7537,7 @@ public struct PendingWorkflowTask: ComparedByEncoding {
             self.deferralCount = deferralCount
             self.deferredMilliseconds = deferredMilliseconds
             self.timeoutEndMilliseconds = timeoutEndMilliseconds
+            self.isAtSdk = isAtSdk
         }
     }
 
@@ -7613,13 +7633,18 @@ public struct PendingWorkflowTask: ComparedByEncoding {
         _read { yield _fields.timeoutEndMilliseconds }
         _modify { _own(); yield &_fields.timeoutEndMilliseconds }
     }
+    /// From protocol level 11 on: a worker of our SDKs has polled for it.
+    @inlinable public var isAtSdk: Bool {
+        _read { yield _fields.isAtSdk }
+        _modify { _own(); yield &_fields.isAtSdk }
+    }
 
-    public init(scheduledEventID: Int64 = 0, isTransient: Bool = false, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, originalScheduledMilliseconds: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", historyByteCount: Int64 = 0, suggestsContinueAsNew: Bool = false, isSpeculative: Bool = false, tokenCheck: UInt64 = 0, reasonsToContinue: [Temporal.SuggestContinueAsNewReason] = [], deliveredUpdateIDs: [String] = [], extendedMilliseconds: Int64 = 0, deferralCount: Int32 = 0, deferredMilliseconds: Int64 = 0, timeoutEndMilliseconds: Int64 = 0) {
-        _fields = Fields(scheduledEventID: scheduledEventID, isTransient: isTransient, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, originalScheduledMilliseconds: originalScheduledMilliseconds, taskQueue: taskQueue, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, historyByteCount: historyByteCount, suggestsContinueAsNew: suggestsContinueAsNew, isSpeculative: isSpeculative, tokenCheck: tokenCheck, reasonsToContinue: reasonsToContinue, deliveredUpdateIDs: deliveredUpdateIDs, extendedMilliseconds: extendedMilliseconds, deferralCount: deferralCount, deferredMilliseconds: deferredMilliseconds, timeoutEndMilliseconds: timeoutEndMilliseconds)
+    public init(scheduledEventID: Int64 = 0, isTransient: Bool = false, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, originalScheduledMilliseconds: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", historyByteCount: Int64 = 0, suggestsContinueAsNew: Bool = false, isSpeculative: Bool = false, tokenCheck: UInt64 = 0, reasonsToContinue: [Temporal.SuggestContinueAsNewReason] = [], deliveredUpdateIDs: [String] = [], extendedMilliseconds: Int64 = 0, deferralCount: Int32 = 0, deferredMilliseconds: Int64 = 0, timeoutEndMilliseconds: Int64 = 0, isAtSdk: Bool = false) {
+        _fields = Fields(scheduledEventID: scheduledEventID, isTransient: isTransient, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, originalScheduledMilliseconds: originalScheduledMilliseconds, taskQueue: taskQueue, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, historyByteCount: historyByteCount, suggestsContinueAsNew: suggestsContinueAsNew, isSpeculative: isSpeculative, tokenCheck: tokenCheck, reasonsToContinue: reasonsToContinue, deliveredUpdateIDs: deliveredUpdateIDs, extendedMilliseconds: extendedMilliseconds, deferralCount: deferralCount, deferredMilliseconds: deferredMilliseconds, timeoutEndMilliseconds: timeoutEndMilliseconds, isAtSdk: isAtSdk)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, isTransient: _fields.isTransient, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, originalScheduledMilliseconds: _fields.originalScheduledMilliseconds, taskQueue: _fields.taskQueue, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, historyByteCount: _fields.historyByteCount, suggestsContinueAsNew: _fields.suggestsContinueAsNew, isSpeculative: _fields.isSpeculative, tokenCheck: _fields.tokenCheck, reasonsToContinue: _fields.reasonsToContinue, deliveredUpdateIDs: _fields.deliveredUpdateIDs, extendedMilliseconds: _fields.extendedMilliseconds, deferralCount: _fields.deferralCount, deferredMilliseconds: _fields.deferredMilliseconds, timeoutEndMilliseconds: _fields.timeoutEndMilliseconds) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, isTransient: _fields.isTransient, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, originalScheduledMilliseconds: _fields.originalScheduledMilliseconds, taskQueue: _fields.taskQueue, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, historyByteCount: _fields.historyByteCount, suggestsContinueAsNew: _fields.suggestsContinueAsNew, isSpeculative: _fields.isSpeculative, tokenCheck: _fields.tokenCheck, reasonsToContinue: _fields.reasonsToContinue, deliveredUpdateIDs: _fields.deliveredUpdateIDs, extendedMilliseconds: _fields.extendedMilliseconds, deferralCount: _fields.deferralCount, deferredMilliseconds: _fields.deferredMilliseconds, timeoutEndMilliseconds: _fields.timeoutEndMilliseconds, isAtSdk: _fields.isAtSdk) }
 }
 
 extension PendingWorkflowTask: ProtobufMessage {
@@ -7656,11 +7681,13 @@ extension PendingWorkflowTask: ProtobufMessage {
             extendedMilliseconds: raw.pointee.extended_milliseconds,
             deferralCount: raw.pointee.deferral_count,
             deferredMilliseconds: raw.pointee.deferred_milliseconds,
-            timeoutEndMilliseconds: raw.pointee.timeout_end_milliseconds)
+            timeoutEndMilliseconds: raw.pointee.timeout_end_milliseconds,
+            isAtSdk: raw.pointee.is_at_sdk != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isAtSdk { writer.varint(700, self.isAtSdk ? 1 : 0) }
         if self.timeoutEndMilliseconds != 0 { writer.varint(570, UInt64(truncatingIfNeeded: self.timeoutEndMilliseconds)) }
         if self.deferredMilliseconds != 0 { writer.varint(561, UInt64(truncatingIfNeeded: self.deferredMilliseconds)) }
         if self.deferralCount != 0 { writer.varint(560, UInt64(truncatingIfNeeded: self.deferralCount)) }

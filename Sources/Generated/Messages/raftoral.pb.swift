@@ -4940,8 +4940,10 @@ public struct GetWorkerLimitsResponse: WireMessage {
     public var delaysChildren: Bool
     /// The node is for development, so workers check for clocks, random values and changed data.
     public var findsMistakes: Bool
+    /// The server decides when a failed workflow task is tried again, so a worker reports every failure.
+    public var pacesStalls: Bool
 
-    public init(historyEvents: Int64 = 0, historyBytes: Int64 = 0, payloadBytes: Int64 = 0, takesStreams: Bool = false, pausesSteps: Bool = false, finishesSteps: Bool = false, hasObjects: Bool = false, compensatesTimeouts: Bool = false, delaysChildren: Bool = false, findsMistakes: Bool = false) {
+    public init(historyEvents: Int64 = 0, historyBytes: Int64 = 0, payloadBytes: Int64 = 0, takesStreams: Bool = false, pausesSteps: Bool = false, finishesSteps: Bool = false, hasObjects: Bool = false, compensatesTimeouts: Bool = false, delaysChildren: Bool = false, findsMistakes: Bool = false, pacesStalls: Bool = false) {
         self.historyEvents = historyEvents
         self.historyBytes = historyBytes
         self.payloadBytes = payloadBytes
@@ -4952,6 +4954,7 @@ public struct GetWorkerLimitsResponse: WireMessage {
         self.compensatesTimeouts = compensatesTimeouts
         self.delaysChildren = delaysChildren
         self.findsMistakes = findsMistakes
+        self.pacesStalls = pacesStalls
     }
 }
 
@@ -4979,11 +4982,13 @@ extension GetWorkerLimitsResponse: ProtobufMessage {
             hasObjects: raw.pointee.has_objects != 0,
             compensatesTimeouts: raw.pointee.compensates_timeouts != 0,
             delaysChildren: raw.pointee.delays_children != 0,
-            findsMistakes: raw.pointee.finds_mistakes != 0)
+            findsMistakes: raw.pointee.finds_mistakes != 0,
+            pacesStalls: raw.pointee.paces_stalls != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.pacesStalls { writer.varint(30, self.pacesStalls ? 1 : 0) }
         if self.findsMistakes { writer.varint(10, self.findsMistakes ? 1 : 0) }
         if self.delaysChildren { writer.varint(9, self.delaysChildren ? 1 : 0) }
         if self.compensatesTimeouts { writer.varint(8, self.compensatesTimeouts ? 1 : 0) }

@@ -2884,7 +2884,8 @@ class GetWorkerLimitsResponse(_Base):
     compensates_timeouts: bool
     delays_children: bool
     finds_mistakes: bool
-    def __init__(self, *, history_events: int | None = ..., history_bytes: int | None = ..., payload_bytes: int | None = ..., takes_streams: bool | None = ..., pauses_steps: bool | None = ..., finishes_steps: bool | None = ..., has_objects: bool | None = ..., compensates_timeouts: bool | None = ..., delays_children: bool | None = ..., finds_mistakes: bool | None = ...) -> None: ...
+    paces_stalls: bool
+    def __init__(self, *, history_events: int | None = ..., history_bytes: int | None = ..., payload_bytes: int | None = ..., takes_streams: bool | None = ..., pauses_steps: bool | None = ..., finishes_steps: bool | None = ..., has_objects: bool | None = ..., compensates_timeouts: bool | None = ..., delays_children: bool | None = ..., finds_mistakes: bool | None = ..., paces_stalls: bool | None = ...) -> None: ...
 
 class ListLimitsRequest(_Base):
     namespace: str

@@ -3511,10 +3511,18 @@ struct  Raftoral__Engine__Trouble
    * of the step
    */
   uint32_t position;
+  /*
+   * from protocol level 11 on; not 0: the run has stalled, and a worker last got its task then
+   */
+  int64_t tried_milliseconds;
+  /*
+   * likewise: the failures since the last event
+   */
+  int32_t retry_count;
 };
 #define RAFTORAL__ENGINE__TROUBLE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__trouble__descriptor) \
-    , 0, 0, TEMPORAL__API__ENUMS__V1__WORKFLOW_TASK_FAILED_CAUSE__WORKFLOW_TASK_FAILED_CAUSE_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , 0, 0, TEMPORAL__API__ENUMS__V1__WORKFLOW_TASK_FAILED_CAUSE__WORKFLOW_TASK_FAILED_CAUSE_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__WorkflowPause
@@ -4185,10 +4193,14 @@ struct  Raftoral__Engine__PendingWorkflowTask
    * the started task times out no earlier
    */
   int64_t timeout_end_milliseconds;
+  /*
+   * from protocol level 11 on: a worker of our SDKs has polled for it
+   */
+  protobuf_c_boolean is_at_sdk;
 };
 #define RAFTORAL__ENGINE__PENDING_WORKFLOW_TASK__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_workflow_task__descriptor) \
-    , 0, 0, 0, 0, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0,NULL, 0,NULL, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0,NULL, 0,NULL, 0, 0, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__PendingActivity

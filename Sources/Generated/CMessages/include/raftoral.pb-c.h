@@ -2765,10 +2765,14 @@ struct  Raftoral__GetWorkerLimitsResponse
    * the node is for development, so workers check for clocks, random values and changed data
    */
   protobuf_c_boolean finds_mistakes;
+  /*
+   * the server decides when a failed workflow task is tried again, so a worker reports every failure
+   */
+  protobuf_c_boolean paces_stalls;
 };
 #define RAFTORAL__GET_WORKER_LIMITS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_worker_limits_response__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Raftoral__GetNamespaceUsageRequest

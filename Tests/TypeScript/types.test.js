@@ -17,7 +17,12 @@ class Money {
     return this.#cents;
   }
 }
-const MONEY = { name: "Money", dump: (money) => money.cents, load: (cents) => new Money(cents) };
+const MONEY = {
+  name: "Money",
+  dump: (money) => money.cents,
+  load: (cents) => new Money(cents),
+  equal: (one, other) => one.cents === other.cents,
+};
 const DAY = new Date("2030-01-01T00:00:00.000Z");
 const schemaOf = (convert) => ({ "~standard": { validate: (value) => ({ value: convert(value) }) } });
 
@@ -114,11 +119,48 @@ test("an instance that comes back changed is refused, unless the serializer call
   throws(() => check({}, new Euros(1)), changed);
   throws(() => check({ load: (cents) => new Money(Math.round(cents)) }, new Money(1.5)), changed);
   const cached = Object.assign(new Money(2), { text: "0.02" });
-  throws(() => check({}, cached), changed);
-  equal(check({ equal: (one, other) => one.cents === other.cents }, cached).prices[1].cents, 2);
+  throws(() => stored(rulesOf(Money, { ...MONEY, equal: undefined }), cached), /value comes back changed/);
+  equal(check({}, cached).prices[1].cents, 2);
   throws(() => check({ equal: () => true }, new Euros(1)), changed);
   const family = { dump: (one) => [one instanceof Euros, one.cents], load: ([is, cents]) => new (is ? Euros : Money)(cents) };
   ok(check(family, new Euros(1)).prices[1] instanceof Euros);
+});
+
+test("an instance whose state no comparison sees needs a function equal", () => {
+  class Labelled extends Money {
+    label = "net";
+  }
+  class Enclosed {
+    constructor(cents) {
+      Object.defineProperty(this, "cents", { value: cents });
+    }
+  }
+  class Line {
+    constructor(cents) {
+      this.prices = [new Money(cents)];
+    }
+  }
+  for (const type of [Money, Labelled, Enclosed, Line]) {
+    const dump = (one) => Math.round((one.prices?.[0] ?? one).cents);
+    const rules = rulesOf(type, { name: "Lossy", dump, load: (cents) => new type(cents) });
+    throws(() => stored(rules, [new type(1.5)]), /value\[0\] has the private state .* 'Lossy' a function `equal`/);
+  }
+  const line = { name: "Line", dump: (one) => one.prices, load: (prices) => Object.assign(new Line(), { prices }) };
+  equal(stored(appOf(undefined, [Money, MONEY], [Line, line]).rules, new Line(1.5)).prices[0].cents, 1.5);
+});
+
+test("an update that its worker cannot load is rejected, and keeps its id free", async (context) => {
+  // The client loads first, for its comparison.
+  let loadCount = 0;
+  const app = appOf(undefined, [Money, { ...MONEY, load: (cents) => (++loadCount === 2 ? JSON.parse("{") : new Money(cents)) }]);
+  const main = app.function("main", async (ctx) => {
+    ctx.onUpdate("pay", (money) => money.cents);
+    await ctx.receive("end");
+  });
+  context.after((await serve(app)).close);
+  const run = await main.start();
+  await rejects(run.update("pay", [new Money(5)], { id: "once" }), { name: "RunFailed", message: /cannot load/ });
+  equal(await run.update("pay", [new Money(5)], { id: "once" }), 5);
 });
 
 test("a serializer needs its parts, and a name and a class of its own", () => {

@@ -9,7 +9,7 @@ const SENT = { id: 5n, content: Buffer.from("hello"), days, link: new URL("http:
 const schema = { "~standard": { validate: (value) => ({ value: { drawn: randomUUID(), ...value } }) } };
 const reverse = (payloads) => payloads.map(({ metadata, data }) => ({ metadata, data: Buffer.from(data).reverse() }));
 const app = new App("values");
-app.serializer(URL, { name: "URL", dump: (url) => url.href, load: (href) => new URL(href) });
+app.serializer(URL, { name: "URL", dump: (url) => url.href, load: (href) => new URL(href), equal: (a, b) => a.href === b.href });
 const seen = [];
 let ready;
 const readiness = new Promise((resolve) => {

@@ -140,7 +140,7 @@ export class App {
    * `app.serializer(Money, { name: "Money", dump: (money) => money.cents, load: (cents) => new Money(cents) })`.
    *
    * `dump` returns any value that can be stored, and an instance that `load` does not restore from that is refused.
-   * `equal` replaces the comparison of all fields, as for a class with a cache.
+   * `equal` replaces the comparison of all fields. A class with private fields or a cache needs it.
    * `name` is stored with it, so keep it. A worker without this serializer stalls the run, and a client throws `UsageError`.
    */
   serializer<T extends object, Data>(

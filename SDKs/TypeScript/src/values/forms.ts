@@ -7,8 +7,11 @@ import { type Entries, pathText } from "./paths";
 /** A path through the JSON. A step may be a range of indexes, without its end. */
 export type Place = (string | number | [first: number, end: number])[];
 type Kind = "Buffer" | "LongBuffer" | "Uint8Array" | "bigint" | "number" | "-0" | "undefined" | "Date" | "type";
-/** Inner parts come first. Only "type" has a name, for which both SDKs of release 0.6 refuse the value. */
-export type Form = [place: Place, kind: Kind, name?: string];
+/**
+ * Inner parts come first. Only "type" has a name, for which both SDKs of release 0.6 refuse the value.
+ * `unshared` is a kind in the data of a Python serializer that would return there as another type.
+ */
+export type Form = [place: Place, kind: Kind, name?: string, unshared?: string];
 
 export interface Serializer {
   readonly type: abstract new (...args: never) => unknown;
@@ -54,12 +57,17 @@ export function parse(text: string, forms: readonly Form[], serializers?: readon
   const top: Entries = { value: parseExactly(text) };
   let partCount = forms.length + text.length * PARTS_OF_CHARACTER_MAX;
   for (const form of forms) {
-    const [place, kind, name] = form;
+    const [place, kind, name, unshared] = form;
     const isInstance = kind === "type" && name !== "Map" && name !== "Set";
     if (isInstance && !serializers) continue;
     const serializer = isInstance ? serializers?.find((one) => one.name === name) : undefined;
     if (isInstance && !serializer)
       throw new Unloadable(`a stored value needs the serializer '${name}': add it with app.serializer in every process`);
+    if (unshared)
+      throw new Unloadable(
+        `Python's serializer '${name}' has dumped a type that TypeScript lacks (${unshared}): ` +
+          "let its dump return only JSON's types and bytes, with lists for tuples",
+      );
     const visit = (holder: Entries, key: string | number, depth: number): void => {
       // The forms come from outside, and must not reach a prototype or the length of an array.
       if (!Object.prototype.propertyIsEnumerable.call(holder, key)) throw new TypeError(`${pathText(place)} is missing`);

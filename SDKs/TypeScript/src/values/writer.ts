@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual, types } from "node:util";
 import { VALUE_DEPTH_MAX } from "../wire/names";
 import { type Form, parse, type Serializer } from "./forms";
+import { hiddenWithin } from "./hidden";
 import { type Entries, isCollection, isRecord, type Path, pathText } from "./paths";
 
 // `Buffer.toJSON` makes a number of each byte. Beyond these bytes in one value, that would exhaust the lease or the heap.
@@ -53,16 +54,22 @@ export class Writer {
     return text;
   }
 
-  /** Private fields show only in what `dump` makes of them. */
   private compareInstances(text: string): void {
     let count = 0;
-    parse(text, this.listed, this.serializers, ({ name, dump, load, equal = isDeepStrictEqual }, data) => {
+    const compared = new Set<unknown>();
+    parse(text, this.listed, this.serializers, ({ name, dump, load, equal }, data) => {
       const { value, dumped, path } = this.instances[count++];
       this.path.splice(0, Infinity, ...path);
       const loaded = load(data as never) as never;
       const hasClass = Object.getPrototypeOf(Object(loaded)) === Object.getPrototypeOf(value);
-      if (!hasClass || !equal(loaded, value as never) || !isDeepStrictEqual(dump(loaded), dumped))
+      if (!hasClass || !(equal ?? isDeepStrictEqual)(loaded, value as never) || !isDeepStrictEqual(dump(loaded), dumped))
         this.lose(`comes back changed from the serializer '${name}'`, "Let dump and load keep its class and all of its fields");
+      const hidden = equal ? undefined : hiddenWithin(value, compared);
+      if (hidden) {
+        const reason = `has the private state of the class ${hidden.constructor?.name}, which no comparison sees`;
+        this.lose(reason, `Give the serializer '${name}' a function \`equal\``);
+      }
+      compared.add(value);
       return loaded;
     });
   }

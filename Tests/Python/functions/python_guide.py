@@ -11,14 +11,17 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
+from decimal import Decimal
 from typing import Any
 from unittest import mock
 
+import pandas as pd
 import pytest
 import raftoral
 from google.protobuf.duration_pb2 import Duration
 from guide import changes, messages, objects, parallel, production, runs, sagas, steps, streams, values
 from guide.services import RateResponse, bank, journal, model, warehouse
+from raftoral._values import STRICT
 from raftoral.testing import serve, serve_blocking
 
 PATIENCE = 120
@@ -339,3 +342,20 @@ async def test_messages_arrays_and_frames_come_back() -> None:
     async with serve(values.app):
         frame = await (await values.report.start(Duration(seconds=3))).result()
         assert list(frame["load"]) == [0, 1, 2] and frame["load"].dtype == "float32"
+
+
+def test_ordinary_frames_come_back_as_they_were() -> None:
+    days = pd.date_range("2030-01-01", periods=2, tz="Europe/Berlin", name="day")
+    mixed = pd.DataFrame({
+        "count": pd.array([2**60 + 1, None], "Int64"), "share": pd.Series([0.1, None], dtype="float32"), "text": ["a", None],
+        "level": pd.Categorical(["low", None], ["low", "mid", "high"], ordered=True), "price": [Decimal("1.10"), 2], "day": days,
+        "seen": pd.to_datetime(["2030-01-01 00:00:00.000000001", None]), "took": pd.to_timedelta([1, None], "s"), "is": [True, False],
+        "note": pd.Series(["a", "b"], dtype=object),
+    })  # fmt: skip
+    mixed.attrs["currency"] = "EUR"
+    indexes = days, days.tz_localize(None), pd.Index([3, 9], "int32"), pd.CategoricalIndex(["y", "x"], ["y", "x"]), pd.Index(["x", "y"], object)
+    grouped = mixed.groupby(["is", "day"])[["share"]].agg(["sum", "mean"])
+    for frame in mixed, mixed[:0], mixed[[]], mixed[["is", "is"]], pd.DataFrame(), grouped, *map(mixed.set_axis, indexes):
+        read = STRICT.unpack(STRICT.pack(frame, pd.DataFrame, "it"), pd.DataFrame, "it")
+        pd.testing.assert_frame_equal(frame, read, check_exact=True, check_index_type=True, check_column_type=True)
+        assert read.attrs == frame.attrs

@@ -1,7 +1,10 @@
 """Types that users bring: serializers, attrs and msgspec. Also secrets, and values that the short way must leave to the long one."""
 
+import asyncio
 import dataclasses
 import json
+import random
+import subprocess
 import uuid
 from datetime import UTC, datetime, timedelta, timezone
 from decimal import Decimal
@@ -24,10 +27,14 @@ from raftoral._values.rules import FORMAT_1, FORMAT_2, LENIENT, STRICT
 from raftoral._values.stored import notes, serializers
 from raftoral._values.stored.hints import hint_of
 from raftoral._wire import names
+from raftoral._wire import schema as pb
 
 from functions import memory_history
 from functions.generated_values import Fee, History, Money
+from functions.sites import needs_raftoral, node_command
 from functions.state_changes import call, model
+from support.nodes import PATIENCE
+from support.reference_data import REPOSITORY
 
 
 def forget(cls):
@@ -83,12 +90,90 @@ def test_a_serializer_that_loses_a_part_is_refused_despite_the_equality_of_its_c
 
 def test_arrays_and_frames_are_compared_with_their_types(register):
     register(np.ndarray, dump=np.ndarray.tolist, load=lambda data, cls: np.array(data))
-    register(pd.DataFrame, dump=lambda frame: frame.to_dict("list"), load=lambda data, cls: cls(data))
+    register(pd.DataFrame, dump=lambda frame: frame.to_dict("list"), load=lambda data, cls: cls(data), equal=pd.DataFrame.equals)
     array, frame = np.array([[1.5, np.nan]]), pd.DataFrame({"a": [1.5, None]})
     assert repr(stored(array, np.ndarray)) == repr(array) and stored(frame, pd.DataFrame).equals(frame)
     for value in np.array([1], "int8"), np.zeros((0, 2)), frame.astype("float32"), frame.set_axis([3, 4]):
         with pytest.raises(Unstorable, match="comes back from its serializer as another value"):
             stored(value, type(value))
+
+
+class Slot:
+    __slots__ = ("held",)
+
+    def __init__(self, held):
+        self.held = held
+
+
+@pytest.mark.parametrize(("held", "dump"), [
+    (1.5, round), (Decimal("1.50"), float), (True, int), ((1,), list), ({"a": 1}, str), ([1.0], lambda _: [1]), (np.int8(1), int),
+])  # fmt: skip
+def test_nothing_is_converted_within_the_value_of_a_serializer(register, held, dump):
+    register(Slot, dump=lambda one: dump(one.held), load=lambda data, cls: cls(data))
+    with pytest.raises(Unstorable, match=r"value.held\S* is of the type .* Let the serializer"):
+        stored(Slot(held), Slot)
+
+
+def test_a_value_whose_equality_cannot_be_seen_needs_equal(register):
+    register(pd.DataFrame, dump=lambda frame: frame.to_dict("list"), load=lambda data, cls: cls(data))
+    register(random.Random, dump=lambda _: 1, load=lambda seed, cls: cls(seed))
+    for value in pd.DataFrame({"a": [1]}), random.Random(2):
+        with pytest.raises(Unstorable, match="Give the serializer a function `equal`"):
+            stored(value, type(value))
+
+
+def test_a_refusal_gives_the_advice_that_fits(register):
+    register(np.ndarray, dump=lambda one: (one.dtype.str, one.tobytes()), load=lambda data, cls: np.frombuffer(data[1], data[0]))
+    register(Slot, dump=lambda one: one.held, load=lambda data, cls: cls(data), equal=np.testing.assert_equal)
+    for value, words in [
+        (np.float32(1), "Give that class a serializer"), (pd.Timestamp(0), "Give that class a serializer"),
+        (np.ma.array([1]), "Let the serializer"), (np.array([None]), "Let the serializer"),
+        (Slot(pd.NaT), "dumped by the serializer 'Slot' .*NaTType"), (Slot(1), r"another value \(AssertionError: Items are not equal:\)"),
+    ]:  # fmt: skip
+        with pytest.raises(Unstorable, match=words) as refusal:
+            stored(value, type(value))
+        assert "exact class" not in str(refusal.value)
+    with pytest.raises(UsageError, match="app.serializer"):
+        STRICT.unpack(values.pack({}), dataclasses.make_dataclass("Bill", [("total", random.Random)]), "it")
+
+
+@needs_raftoral
+def test_an_update_whose_serializer_is_missing_is_rejected_and_keeps_its_id_free(register, address):
+    app = raftoral.App("lacking")
+
+    @app.function
+    async def work(ctx) -> None:
+        ctx.on_update("pay", lambda slot: slot.held)
+        await ctx.receive("end")
+
+    async def check():
+        async with app.serve(address):
+            run = await work.start()
+            # The worker shares the process, so the serializer goes once the client has used it.
+            register(Slot, dump=lambda one: one.held, load=lambda data, cls: cls(data), equal=lambda *_: not forget(Slot))
+            with pytest.raises(raftoral.RunFailed, match="which this process lacks"):
+                await run.update("pay", Slot(5), id="once")
+            register(Slot, dump=lambda one: one.held, load=lambda data, cls: cls(data))
+            assert await run.update("pay", Slot(5), id="once") == 5
+
+    asyncio.run(asyncio.wait_for(check(), PATIENCE))
+
+
+def test_typescript_loads_only_what_returns_to_python_as_it_was():
+    script = """
+        const { decode, encode } = require("./SDKs/TypeScript/dist/wire/protobuf");
+        const { Rules } = require("./SDKs/TypeScript/dist/values/rules");
+        class Money { constructor(amount) { this.amount = amount; } }
+        const rules = new Rules(3, true, [{ type: Money, name: "generated", dump: (one) => [one.amount], load: (data) => new Money(...data) }]);
+        for (const hex of process.argv.slice(1)) {
+          try { console.log(encode("Payloads", rules.pack(rules.unpackAll(decode("Payloads", Buffer.from(hex, "hex"))), "it")).toString("hex")); }
+          catch (error) { console.log(error.message); }
+        }"""
+    shared, unshared = [Money("1.10"), [Money(b"text")], Money({"a": [Money(1.5)]})], [Money(Decimal("1.10")), Money((1,)), Money({1: 2})]
+    sent = [STRICT.pack_all([value], "it").SerializeToString().hex() for value in shared + unshared]
+    lines = subprocess.check_output([*node_command(), "-e", script, *sent], cwd=REPOSITORY, text=True, timeout=PATIENCE).splitlines()
+    assert repr([STRICT.unpack(pb.Payloads.FromString(bytes.fromhex(line)), Any, "it") for line in lines[:3]]) == repr(shared)
+    assert len(lines) == 6 and all("has dumped a type that TypeScript lacks" in line for line in lines[3:])
 
 
 def test_a_class_that_gets_a_serializer_still_reads_its_stored_values(register):
@@ -211,8 +296,8 @@ def test_the_dates_maps_and_sets_of_typescript_are_pythons_own():
     forms = [[[0, 1], "type", "Set"], [[], "type", "Map"]]
     assert from_typescript([[text, [1]]], dates=[[0, 0]], forms=forms) == {moment: {1}}
     assert repr(from_typescript([[5]], list[Fee], forms=[[[0], "type", "generated"]])) == "[Fee(5)]"
-    for data, name in ([1, True], "Set"), ([{}], "Set"), ([[1, 0], ["1", 0]], "Map"):
-        with pytest.raises(Unfit):
+    for data, name in ([1, True], "Set"), ([{}], "Set"), ([[1, 0], ["1", 0]], "Map"), ([[[], 0]], "Map"):
+        with pytest.raises(Unfit, match=f"cannot be read in Python: value has a {name} .* send an array"):
             from_typescript(data, forms=[[[], "type", name]])
     assert from_typescript([1], Any, FORMAT_1, forms=[[[], "type", "Set"]]) == [1]
 

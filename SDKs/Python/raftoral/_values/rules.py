@@ -25,7 +25,7 @@ from .stored.pins import Pin
 from .stored.records import MISSING, forget_records
 from .stored.results import call_hint
 from .stored.serializers import BY_CLASS, RESERVED_NAMES, Serializer
-from .stored.shapes import ATOMS, MAPPINGS, SCALAR_KINDS, SEQUENCES, Problem, TooDeep, ValidatorBug
+from .stored.shapes import ATOMS, MAPPINGS, SCALAR_KINDS, SEQUENCES, Foreign, Problem, SerializerFailed, TooDeep, ValidatorBug
 
 # The hint of a value whose reader names the type.
 UNKNOWN: Any = object()
@@ -59,7 +59,10 @@ def _readable(source: Any, what: str) -> Hint:
     for owner in hint.records:
         for name, field in owner.fields.items():
             if not owner.is_readable and not field.is_readable:
-                remedy = f"{owner}.{name} has the type {field}, so copy what you need into a class whose fields can be stored"
+                remedy = (
+                    f"{owner}.{name} has the type {field}, so give that a serializer with app.serializer in every process, "
+                    "or copy what you need into a class whose fields can be stored"
+                )
     raise UsageError(f"{what} cannot be stored and read as {hint}: {remedy}")
 
 
@@ -126,7 +129,8 @@ class Rules(Format):
         except TooDeep as problem:
             raise NestedTooDeeply(f"{what} cannot be stored: {problem}. {problem.remedy}") from None
         except Problem as problem:
-            raise Unstorable(f"{what} cannot be stored: {problem}. {plain.JSON_REMEDY}") from None
+            remedy = problem.remedy if isinstance(problem, SerializerFailed) else plain.JSON_REMEDY
+            raise Unstorable(f"{what} cannot be stored: {problem}. {remedy}") from None
         if stored.loss and self.refuses_losses:
             raise Unstorable(f"{what} cannot be stored: {stored.loss}. {stored.loss.remedy}")
         plain.put_json(stored.data, payload)
@@ -216,6 +220,8 @@ class Rules(Format):
             return value
         except ValidatorBug as problem:
             raise UsageError(f"{what} cannot be read: {problem}. Fix the validator, or let it raise ValueError") from None
+        except Foreign as problem:
+            raise Unfit(f"{what} cannot be read in Python: {problem}. Let TypeScript send an array instead") from None
         except (Problem, ValueError, RecursionError) as problem:
             raise Unfit(f"{what} does not fit its type hint: {problem}") from None
         finally:

@@ -12,7 +12,7 @@ from ..plain import to_json
 from .hints import Hint
 from .records import CACHED_TYPE_COUNT_MAX, MISSING, Record, record_of
 from .serializers import Serializer
-from .shapes import DictKey, Problem, ValidatorBug
+from .shapes import DictKey, NoSerializer, Problem, SerializerFailed, ValidatorBug
 
 
 class Entries:
@@ -54,12 +54,12 @@ def loaded(serializer: Serializer, data: Any, cls: type) -> Any:
     try:
         return serializer.load(data, cls)
     except Exception as error:  # noqa: BLE001
-        raise Problem(f"is refused by the serializer {serializer.name!r} ({type(error).__name__}: {error})") from None
+        raise SerializerFailed(f"is refused by the serializer {serializer.name!r} ({type(error).__name__}: {error})") from None
 
 
 def validated(hint: Hint, data: Any, value: Any = MISSING) -> Any:
     """What pydantic makes of the value, or else of its data. A serializer reads the JSON of other clients."""
-    problem = Problem(f"is no {hint}")
+    problem = Problem(f"is no {hint}") if hint.adapter or hint.is_readable else NoSerializer(f"cannot be read as {hint}")
     members = [one for one in hint.bare_members if one.cls is not type(None)]
     if len(members) == 1 and (serializer := members[0].serializer) and data is not None and type(value) is not members[0].cls:
         value = loaded(serializer, data if value is MISSING else value, members[0].cls)

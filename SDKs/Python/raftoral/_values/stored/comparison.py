@@ -2,9 +2,10 @@
 
 import contextlib
 import functools
+import inspect
 import itertools
 from collections import defaultdict, deque
-from collections.abc import Callable, Container, Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 from datetime import date, datetime, time
 from decimal import Decimal
 from enum import Enum
@@ -14,12 +15,26 @@ from uuid import UUID
 from .hints import hint_of
 from .records import MISSING, Record, generic_origin, lineage, record_of
 from .serializers import serializer_of
-from .shapes import ATOMS, DictKey, NotStored, Problem, Unequal, has_zone_rules, is_plain, unboxed
+from .shapes import (
+    ATOMS,
+    MAPPINGS,
+    SCALAR_KINDS,
+    DictKey,
+    NotStored,
+    OtherType,
+    Problem,
+    SerializerFailed,
+    Unequal,
+    has_zone_rules,
+    is_plain,
+    unboxed,
+)
 
 _NUMBERS = (int, float, Decimal)
 _BARE = (*_NUMBERS, str, bool)
 _SIMPLE = frozenset({float, Decimal, UUID, date, bytes})
 _COLLECTIONS = (list, tuple, set, frozenset, deque)
+_STANDARD = frozenset({*ATOMS, *SCALAR_KINDS, *MAPPINGS.values(), *_COLLECTIONS})
 
 
 def _state(record: Record, value: Any) -> dict[str, Any]:
@@ -42,7 +57,7 @@ def _zone(value: datetime | time) -> object:
 
 
 def _other_type(cls: type, other: type) -> Problem:
-    problem = Problem(f"is of the type {cls.__name__}, and comes back as {other.__name__}")
+    problem = OtherType(f"is of the type {cls.__name__}, and comes back as {other.__name__}")
     # Only the advice depends on it, so a class with a broken schema must not fail the write.
     with contextlib.suppress(Exception):
         if hint_of(cls).is_readable:
@@ -56,11 +71,14 @@ def compare(value: Any, read: Any, converted: Container[object], is_strict: bool
     cls, other = type(value), type(read)
     if cls is other and cls in _SIMPLE and value == read:
         return
+    if read is not MISSING and serializer_of(cls):
+        if cls is not other and lineage(generic_origin(cls))[0] in converted:
+            raise _other_type(cls, other)
+        _compare_exactly(value, read)
+        return
     if cls is not other and generic_origin(cls) is not generic_origin(other):
         if read is MISSING:
             raise NotStored("is not stored")
-        if serializer_of(cls):
-            raise _other_type(cls, other)
         if isinstance(value, Iterator) or is_plain(value) and read is not None or cls in (dict, *_COLLECTIONS) and id(read) in converted:
             return
         is_equal = other in _BARE and isinstance(bare := unboxed(value), _BARE) and bare == read
@@ -76,8 +94,6 @@ def compare(value: Any, read: Any, converted: Container[object], is_strict: bool
         try:
             compare(part, read_part, converted, is_strict)
         except Problem as problem:
-            if serializer_of(cls):
-                problem.remedy = Unequal.remedy
             raise problem.within(DictKey(part) if key is DictKey else key) from None
 
 
@@ -91,27 +107,66 @@ def _held(value: object) -> dict[str, Any]:
     return {name: item for name, item in held.items() if not isinstance(getattr(type(value), name, None), functools.cached_property)}
 
 
-def _serialized_parts(value: Any, read: Any, equal: Callable[[Any, Any], object] | None) -> Iterable[tuple[object, Any, Any]]:
-    """The equality of a class may leave out attributes. That of arrays and frames goes by item, and overlooks their types."""
-    held = {}
-    if equal:
-        is_equal = equal(value, read)
-    elif hasattr(value, "equals"):
-        is_equal = value.equals(read)
-    elif hasattr(value, "__array_interface__"):
-        is_equal = (value.dtype, value.shape) == (read.dtype, read.shape) and ((value == read) | (value != value) & (read != read)).all()  # noqa: PLR0124
-    else:
-        held = _held(value)
-        is_equal = held and not _has_equality(value) or value == read
+def _is_equal(value: Any, read: Any) -> bool:
+    """Raises unless the class's own equality, or else the attributes, can tell."""
+    if hasattr(value, "dtype") and hasattr(value, "tobytes"):
+        return bool((value.dtype, value.shape, value.tobytes()) == (read.dtype, read.shape, read.tobytes()))
+    if _has_equality(value):
+        if isinstance(is_equal := value == read, bool):
+            return is_equal
+    # A class that is written in C may hold more than its attributes.
+    elif not any(inspect.isbuiltin(vars(base).get("__new__")) for base in type(value).__mro__[:-1]):
+        return True
+    problem = Problem(f"is of the type {type(value).__name__}, whose `==` does not tell whether it has come back whole")
+    problem.remedy = "Give the serializer a function `equal`"
+    raise problem
+
+
+def _exact_parts(value: Any, read: Any) -> Iterable[tuple[object, Any, Any]]:
+    """The equality of a class may leave out attributes, and overlooks their types."""
+    cls, serializer = type(value), serializer_of(type(value))
+    if not serializer and (cls in _STANDARD or record_of(cls)):
+        return _parts(value, read, ())
+    equal = serializer and serializer.equal
+    try:
+        is_equal = bool(equal(value, read) if equal else _is_equal(value, read))
+    except (Problem, RecursionError):
+        raise
+    except Exception as error:  # noqa: BLE001
+        # Further lines quote the values.
+        reason = str(error).strip().partition("\n")[0]
+        raise (SerializerFailed if equal else Unequal)(f"comes back from its serializer as another value ({type(error).__name__}: {reason:.200})") from None
+    if equal and is_equal:
+        return ()
     if not is_equal:
-        raise Unequal("comes back from its serializer as another value")
-    read_held = _held(read) if held else {}
-    return [(name, item, read_held.get(name, MISSING)) for name, item in held.items()]
+        raise (SerializerFailed if equal else Unequal)("comes back from its serializer as another value")
+    read_held = _held(read)
+    items = _parts(value, read, ()) if isinstance(value, (datetime, time, dict, *_COLLECTIONS)) else ()
+    return [*((name, item, read_held.get(name, MISSING)) for name, item in _held(value).items()), *items]
+
+
+def _compare_exactly(value: Any, read: Any) -> None:
+    """No hint reaches into the value of a serializer, so nothing within it counts as converted."""
+    if value is read:
+        return
+    if read is MISSING:
+        raise Unequal("is not stored")
+    if (cls := type(value)) is not (other := type(read)) and generic_origin(cls) is not generic_origin(other):
+        raise Unequal(f"is of the type {cls.__name__}, and comes back from the serializer as {other.__name__}")
+    try:
+        parts = _exact_parts(value, read)
+    except Problem as problem:
+        if problem.remedy in (Problem.remedy, NotStored.remedy):
+            problem.remedy = Unequal.remedy
+        raise
+    for key, part, read_part in parts:
+        try:
+            _compare_exactly(part, read_part)
+        except Problem as problem:
+            raise problem.within(DictKey(part) if key is DictKey else key) from None
 
 
 def _parts(value: Any, read: Any, converted: Container[object]) -> Iterable[tuple[object, Any, Any]]:
-    if serializer := serializer_of(type(value)):
-        return _serialized_parts(value, read, serializer.equal)
     if record := record_of(type(value)):
         state, read_state = _state(record, value), _state(record, read)
         if record.is_table and (absent := [name for name in record.fields if state[name] is MISSING]):

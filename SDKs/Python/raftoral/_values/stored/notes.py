@@ -1,6 +1,7 @@
 """The notes in a payload's metadata: a JSON object beside the data.
 
-`forms` lists the paths and kinds of what JSON lacks, for all languages. TypeScript lists its times under `dates`.
+`forms` lists the paths and kinds of what JSON lacks, for all languages. The form of a serializer has its name, and then the first kind
+in its data that only Python has. TypeScript lists its times under `dates`.
 The other keys are Python's: `shapes` and `root`;
 `hint`, if the writer had one, is "exact" or "converts"; `rivals` and `loose` are described in `Hint` and `Reader`;
 `derived` names the properties of its classes; `accepted` is a copy of what the hint has converted it to.
@@ -20,7 +21,7 @@ from .comparison import compare
 from .hints import ANY, Hint
 from .reader import Reader
 from .records import CACHED_TYPE_COUNT_MAX, MISSING, record_of
-from .shapes import BINARY, ENCODINGS, PLAIN, Problem, Shape, is_plain
+from .shapes import BINARY, ENCODINGS, PLAIN, Foreign, Problem, Shape, is_plain
 from .writer import Typed, Writer
 
 # A larger copy is not kept, because it counts toward the size of a payload.
@@ -174,10 +175,13 @@ def _places(holder: Any, key: Any, path: list[Any]) -> Iterator[tuple[Any, Any]]
 
 def _formed(data: Any, kind: str, name: str = "") -> Any:
     if kind == "type" and name in ("Map", "Set"):
+        keys = [key for key, _ in data] if name == "Map" else data
+        if any(isinstance(key.data if isinstance(key, Typed) else key, list | dict | set) for key in keys):
+            raise Foreign(f"has a {name} whose {'keys' if name == 'Map' else 'items'} are objects or arrays")
         made = dict(data) if name == "Map" else set(data)
         # Python takes `true` for 1, and JSON takes the key 1 for "1".
         if len(made) != len(data) or name == "Map" and len({Writer().key(key, MISSING)[0] for key in made}) != len(data):
-            raise ValueError(f"two keys of a {name} are one for Python")
+            raise Foreign(f"has a {name} with two keys that Python takes for one, such as 1 and true")
         return made
     if kind in ("type", "date"):
         return Typed(data, name or None)
@@ -197,6 +201,8 @@ def translated(text: bytes, noted: bytes, has_dates: bool) -> tuple[bytes, bytes
                 holder[key] = _formed(holder[key], *form)
         data, root = (writer := Writer(has_text_bytes=False, sorts_sets=True)).split(top[0])
         return to_json(data), to_json({"shapes": list(writer.table), "root": root})
+    except Foreign:
+        raise
     except Exception as error:
         raise _malformed(error) from error
 

@@ -259,7 +259,10 @@ class Reader:
         if len(classes) != 1 and not hint.admits_any:
             raise OtherClass(f"was stored as {_short(stored)}, which {hint} does not name")
         dumped = Reader({"shapes": self.table}, True).read(data, index, ANY)
-        return loaded(serializer, dumped, classes.pop()) if classes else self.conversion(dumped, class_index)
+        if classes:
+            return loaded(serializer, dumped, classes.pop())
+        self.converted[stored] = hint
+        return self.conversion(dumped, class_index)
 
     def stranger(self, data: Any, shape: Shape, hint: Hint, name: str) -> Any:
         """Reads an instance of a class that the hint does not name, such as a caller's own, or one that has been renamed."""

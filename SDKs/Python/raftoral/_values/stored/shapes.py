@@ -131,7 +131,7 @@ class Problem(Exception):
 
     # Pydantic must not try the data instead, because it could take another member of a union.
     forbids_guess = False
-    remedy = "Name its exact class in the type hint, or leave that part out"
+    remedy = "Make it fit its type hint, or leave that part out"
 
     def __init__(self, reason: str, *path: object) -> None:
         self.reason, self.path = reason, path
@@ -167,7 +167,23 @@ class Unequal(Problem):
     remedy = "Let the serializer dump and load all of the value, or give it a function `equal`"
 
 
-class OtherClass(Problem):
+class SerializerFailed(Problem):
+    remedy = "Let the serializer dump and load this value, or convert the value first"
+
+
+class NoSerializer(Problem):
+    remedy = "Give that class a serializer with app.serializer, or convert the value and change its type hint"
+
+
+class Foreign(Problem):
+    """Another language has stored what Python cannot hold under any hint."""
+
+
+class OtherType(Problem):
+    remedy = "Name its exact class in the type hint, or leave that part out"
+
+
+class OtherClass(OtherType):
     """The hint lacks the stored class."""
 
     forbids_guess = True

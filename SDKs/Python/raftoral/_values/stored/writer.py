@@ -33,6 +33,7 @@ from .shapes import (
     SCALARS,
     SEQUENCES,
     Problem,
+    SerializerFailed,
     Shape,
     TooDeep,
     folded,
@@ -41,6 +42,8 @@ from .shapes import (
 )
 
 _CONTAINER_KINDS = {cls: kind for kind, cls in (SEQUENCES | MAPPINGS).items()}
+# What comes back from TypeScript as it has left Python.
+_SHARED_KINDS = "json", "list", "dict", "float", "bytes", "serialized", "class"
 Written = tuple[Any, int]
 
 
@@ -90,6 +93,8 @@ class Writer:
             return self.write(value, MISSING)
         except RecursionError:
             raise TooDeep("has a circular reference, or is nested too deeply") from None
+        except SerializerFailed:
+            raise
         except Exception as error:
             raise Problem(f"has no form in JSON ({error})", *self.path) from error
 
@@ -146,11 +151,20 @@ class Writer:
     def serialized(self, serializer: Serializer, value: Any, given: Any) -> Written:
         if given is not MISSING and given != _standard_form(value):
             raise _Custom
-        # No digest can find the sets within it.
-        outer, self.sorts_sets = self.sorts_sets, True
-        data, shape = self.write(serializer.dump(value), MISSING)
-        self.sorts_sets = outer
-        self.forms.append((self.path.copy(), "type", serializer.name))
+        # No digest can find the sets within it, and `load` must get its bytes in any language.
+        inner = Writer(has_text_bytes=False, may_consume=self.may_consume, sorts_sets=True)
+        try:
+            data, root = inner.write(serializer.dump(value), MISSING)
+        except (RecursionError, _Custom):
+            raise
+        except Exception as error:
+            reason = f"cannot be dumped by the serializer {serializer.name!r} ({type(error).__name__}: {error})"
+            raise SerializerFailed(reason, *self.path) from error
+        shape = self.adopt(list(inner.table), root)
+        self.classes |= {self.named(cls): cls for cls in inner.classes.values()}
+        self.forms += [([*self.path, *path], *form) for path, *form in inner.forms]
+        unshared = [kind for kind, *_ in inner.table if kind not in _SHARED_KINDS]
+        self.forms.append((self.path.copy(), "type", serializer.name, *unshared[:1]))
         return data, self.shape("serialized", serializer.name, shape, *([] if type(value) is serializer.cls else [self.named(type(value))]))
 
     def content(self, value: Any, given: Any) -> Any:
@@ -165,11 +179,13 @@ class Writer:
                 return base(value)
         try:
             return json.loads(to_json(value)) if isinstance(value, str | int) else jsonable(value)
-        except Exception:
+        except Exception as error:
             if given is not MISSING:
                 raise _Custom from None
             if not (adapter := hint_of(type(value)).adapter):
-                raise
+                if isinstance(error, RecursionError):
+                    raise
+                raise TypeError(f"{type(value).__name__}: {error}") from error
         # Pydantic knows some classes only by their schema.
         check_secret(value, data := adapter.dump_python(value, mode="json", round_trip=True))
         return data

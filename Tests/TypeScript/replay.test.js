@@ -75,8 +75,8 @@ test("a run of format 1 draws the same values, and records nothing new", async (
   equal([older.all("markerRecorded"), summaries(older)], [[], []]);
 });
 
-test("an unfit signal is set aside for good, and a wait shows its signal and its line", async () => {
-  const run = new OneRun();
+test("a run of 0.6 sets an unfit signal aside for good, and a wait shows its signal and its line", async () => {
+  const run = OneRun.stored([2]);
   const body = (limit) => async (ctx, seen) => {
     seen.push(await ctx.receive(signal("bid", above(limit))));
     await ctx.receive("paid", { timeout: "1h" });

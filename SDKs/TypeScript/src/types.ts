@@ -179,7 +179,7 @@ export interface ObjectClass<S> {
     name: string,
     body: ((ctx: ObjectContext<S>, ...args: A) => Promise<R>) & Carried<A>,
   ): Method<{ [K in keyof A]: Stored<A[K]> }, Stored<R>>;
-  /** A call whose argument does not fit `schema` fails with the type `BadArguments`. */
+  /** A client refuses an argument that does not fit `schema`. A call that has got one waits for a worker that can take it. */
   method<T, Input, R>(
     name: string,
     body: (ctx: ObjectContext<S>, input: T) => Promise<R>,

@@ -49,5 +49,5 @@ def test_the_single_rules_hold(program, processes, address, tmp_path, monkeypatc
     monkeypatch.setenv("RAFTORAL_ADDRESS", address)
     monkeypatch.setenv("RELEASED", unpacked("0.5.0", tmp_path))
     monkeypatch.setenv("PREVIOUS", unpacked("0.6.0", tmp_path))
-    for name in "blocks.test.js", "ends.test.js", "keys.test.js", "replay.test.js", "types.test.js", "upgrade.test.js":
+    for name in "blocks.test.js", "ends.test.js", "keys.test.js", "replay.test.js", "types.test.js", "unfit.test.js", "upgrade.test.js":
         assert "# fail 0" in output(tmp_path, *node_command(), "--test-reporter=tap", FOLDER / name)

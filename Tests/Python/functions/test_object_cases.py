@@ -69,10 +69,17 @@ def test_clearing_affects_one_key(bank):
     assert sorted(bank.outside("keys", "clear-")) == sorted(bank.client.keys(bank.accounts, prefix="clear-")) == ["clear-a/b", "clear-c"]
 
 
+def test_a_call_that_the_worker_cannot_take_keeps_its_key_until_it_is_cancelled_or_times_out(bank):
+    for method, *arguments in ["absent"], ["add", "many"], ["add", None], ["add"]:
+        wrong, next_call = bank.invoke(method, "unfit", *arguments), bank.invoke("add", "unfit", 1)
+        assert "waits for a worker that can take it" in bank.stall(wrong).message and next_call.status() == "running"
+        wrong.cancel()
+        assert failure(wrong).type == "Cancelled" and result(next_call)
+    assert failure(bank.invoke("absent", "unfit", timeout=1)).type == "TimedOut"
+    assert result(bank.invoke("add", "unfit", 1)) == 5
+
+
 def test_a_wrong_call_fails_alone(bank):
-    assert failure(bank.invoke("absent", "wrong")).type == "UnknownMethod"
-    for arguments in ["many"], [None], []:
-        assert failure(bank.invoke("add", "wrong", *arguments)).type == "BadArguments"
     assert "divide it" in bank.outside("call", "wrong", add(1), ["log", "x", 1 << 20])
     assert result(bank.invoke("add", "wrong", 2)) == 2
     for key in "", "é" * 129, "a\0":

@@ -64,25 +64,6 @@ def test_all_formats_draw_the_same_and_format_1_writes_nothing_new(history, numb
     assert (*history.timers, has_marker, len(summaries(history))) == (("sleep-1", False, 0) if number == 1 else ("receive paid-1", True, 1))
 
 
-def test_a_signal_that_never_fitted_stays_aside_and_one_that_was_read_stalls(history):
-    got = []
-
-    def reading(hint):
-        async def work(ctx):
-            got.append(await ctx.receive("approval", hint))
-            await ctx.receive("end")
-
-        return work
-
-    history.signal("approval", {"approved": True})
-    assert decide(history, reading(bool)) is None and decide(history, reading(dict)) is None and not got
-    unfit, wait = summaries(history)
-    assert "does not fit" in unfit and "signal 'approval' at test_python_runs.py:" in wait
-    history.signal("approval", True)
-    assert decide(history, reading(bool)) is None and got == [True]
-    assert isinstance(decide(history, reading(dict)), raftoral.UsageError)
-
-
 def test_a_pause_that_another_server_has_made_a_failure_stalls(history):
     async def work(ctx):
         with contextlib.suppress(Exception):

@@ -26,7 +26,7 @@ parameters = values.Parameters(body, skipped=0)
 for route in [1, 2], [2, 1]:
     args = Order(set("abcdefgh"), route), {frozenset("ijkl"), frozenset("mnop")}
     for form in rules.FORMAT_1, rules.STRICT:
-        print(rules.digest(parameters, args, {}, form.pack_arguments(parameters, args, {}, "the input")))
+        print(rules.digest(args, {}, form.pack_arguments(parameters, args, {}, "the input")))
 """
 
 
@@ -52,4 +52,4 @@ def test_a_set_among_the_extra_fields_of_a_model_is_sorted():
 def test_a_set_of_numbers_keeps_its_released_digest():
     packed = values.pack(numbers := {8, 1, 10})
     released = hashlib.sha256(packed.SerializeToString(deterministic=True)).hexdigest()
-    assert digest(values.Parameters(lambda _: None, skipped=0), [numbers], {}, packed) == released
+    assert digest([numbers], {}, packed) == released

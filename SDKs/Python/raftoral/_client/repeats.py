@@ -1,6 +1,8 @@
 """An id stands for one request. The cluster sees only encoded values, so the client compares a repetition with the first one."""
 
+import collections
 import contextlib
+import inspect
 import json
 from typing import Any
 
@@ -46,12 +48,23 @@ def _arguments(function: Target, packed: pb.Payloads) -> dict[str, Any]:
     return bound.arguments
 
 
+def _with_defaults(function: Target, packed: pb.Payloads) -> pb.Payloads:
+    """The input as release 0.6 has sent it."""
+    parameters = function._parameters
+    bound = inspect.BoundArguments(parameters.signature, collections.OrderedDict(_arguments(function, packed)))
+    whole = function._rules.sorting.pack_arguments(parameters, bound.args, bound.kwargs, _WHAT)
+    return function._callee.input(whole) if function._callee else whole
+
+
 def _is_same_input(function: Target, first: pb.Payloads, given: pb.Payloads) -> bool:
     is_serialized = any(b'"serialized",' in payload.metadata.get(NOTES_KEY, b"") for payload in given.payloads)
-    if first != given and not function._is_remote and not is_serialized:
+    if first != given and not function._is_remote:
         # Only the worker must be able to evaluate the hints, and the first input need not fit them.
         with contextlib.suppress(UsageError, TypeError, ValueError):
-            return _arguments(function, first) == _arguments(function, given)
+            if function._parameters.optional and _are_equal_lists(function, first, _with_defaults(function, given)):
+                return True
+            if not is_serialized:
+                return _arguments(function, first) == _arguments(function, given)
     return _are_equal_lists(function, first, given)
 
 

@@ -6,7 +6,8 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from .. import _values as values
-from .._errors import CallError, UsageError
+from .._errors import CallError, Unfit, UsageError
+from .._replay.inputs import read_input
 from .._replay.object_ids import ID_BYTE_COUNT_MAX, check_text
 from .._wire import schema as pb
 from .._wire.codec import TRACE_HEADER
@@ -35,6 +36,15 @@ def pack_input(function: Target, args: Sequence[object], kwargs: dict[str, Any])
             raise UsageError(f"the option signal_id of {function.name} names one signal to one run: also give the options signal and id")
         check_text(options["signal_id"], "the option signal_id", ID_BYTE_COUNT_MAX)
     arguments = function._rules.sorting.pack_arguments(function._parameters, args, kwargs, f"the input of {function.name}")
+    try:
+        # Strict rules have read each value back, except for None and bytes, which only a method checks.
+        if not function._is_remote and (function._is_method or not function._is_strict):
+            read_input(function, function._rules, arguments)
+    except Unfit as error:
+        raise Unfit(f"{error}. Nothing was started: correct the arguments") from None
+    except UsageError:
+        # Only the worker must be able to evaluate the hints.
+        pass
     return Input(function._callee.input(arguments) if function._callee else arguments, function._key_of(args, kwargs))
 
 

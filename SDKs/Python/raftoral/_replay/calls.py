@@ -6,12 +6,12 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, ParamSpec, TypeVar, Unpack, cast, overload
 
 from .._errors import CallError, UsageError
-from .._values import digest
 from .._wire import schema as pb
 from .._wire.messages import command, duration
 from . import results
 from .branches import await_cancellation
 from .definitions import ClassDefinition, Definition
+from .inputs import pack_for_start
 from .internals import running_loop
 from .loop import Future, current_task
 from .object_ids import object_id
@@ -164,10 +164,9 @@ def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: d
         run.refuse(f"a child cannot have the option {min(unfit)}: send the signal after its start")
     if "delay" in options and not (run.is_replaying or run.limits.delays_children):
         run.refuse_by_limits(f"this server cannot delay the child {function.name}: upgrade the cluster, or sleep before the child")
-    packed = run.stored(run.rules.pack_arguments, function._parameters, args, kwargs, what=f"the input of {function.name}")
+    packed, arguments = pack_for_start(run, function, args, kwargs)
     key = child_key(run, function, args, kwargs)
     current_task(run).drop_undos()
-    arguments = digest(function._parameters, args, kwargs, packed, run.may_have_old_keys)
     keys_name = run.next_id(f"keys {function.name} {options.get('id', '')} {arguments}")
     header = run.header_for(keys_name, not function._is_remote, is_awaited, options.get("delay"))
     child = Child(run, run.next_id(f"child {function.name}"), function.name)

@@ -13,7 +13,7 @@ from uuid import UUID
 
 from .. import _values as values
 from .._errors import TimedOut
-from .._values import digest, reserved_refusal
+from .._values import reserved_refusal
 from .._wire import schema as pb
 from .._wire.messages import Duration, command, seconds
 from .._wire.names import PROGRESS_MEMO
@@ -23,6 +23,7 @@ from .branches import await_cancellation
 from .calls import Calls, as_child, begin_child, must_be_awaited, read_state
 from .definitions import ClassDefinition, Readable, TypedDefinition
 from .held_lines import holdable
+from .inputs import pack_for_start
 from .internals import calling_line, running_loop
 from .loop import current_task
 from .maps.batches import Batches
@@ -107,13 +108,14 @@ class Context(Calls):
     async def receive(self, name: str, type: Any = Any, *, timeout: Duration | None = None, default: Any = _MISSING) -> Any:
         """Takes the oldest signal of this name, or waits for one. After `timeout` it returns `default`, or raises `TimedOut`.
 
-        A signal that does not fit `type` is set aside, and the wait continues.
+        While it has only signals that do not fit `type`, the run is stuck, and no timeout ends the wait.
         """
         run = self._run
         if run.is_abandoned:
             await self._never()
         run.check_access()
-        if (value := run.signals.take(run, name, type)) is not NOTHING:
+        reasons: dict[int, str] = {}
+        if (value := run.signals.take(run, name, type, reasons)) is not NOTHING:
             return value
         limit = asyncio.timeout(None if timeout is None else self._wait_seconds(timeout))
         run.timed_signal = name
@@ -121,8 +123,8 @@ class Context(Calls):
             async with limit:
                 run.timed_signal = None
                 while value is NOTHING:
-                    await run.signals.arrival(run, name, calling_line())
-                    value = run.signals.take(run, name, type)
+                    await run.signals.arrival(run, name, calling_line(), reasons)
+                    value = run.signals.take(run, name, type, reasons)
         except TimeoutError:
             if default is _MISSING:
                 raise TimedOut(f"the signal '{name}' has not arrived in time") from None
@@ -292,7 +294,5 @@ class Context(Calls):
             run.refuse("the next run would lack what a running update still changes: first await ctx.wait_for_updates()")
         if run.rules.has_safe_ends and is_within_saga(run):
             run.refuse("the next run could not undo this saga: leave the saga's block, and then call ctx.continue_as_new")
-        parameters = run.function._parameters
-        packed = run.stored(run.rules.pack_arguments, parameters, args, kwargs, what=f"the input of {run.function.name}")
-        arguments = digest(parameters, args, kwargs, packed, run.may_have_old_keys)
+        packed, arguments = pack_for_start(run, run.function, args, kwargs)
         raise ContinueAsNew(packed, arguments, run.convert(run.function._key_of, args, kwargs))

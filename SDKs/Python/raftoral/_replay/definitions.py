@@ -47,6 +47,7 @@ class Definition:
 
     def __init__(self, app: AppChoices, name: str, body: Callable[..., Any], queue: str, is_method: bool = False) -> None:
         self.name, self._app, self._body, self._queue = name, app, body, queue
+        self._is_method = is_method
         self._is_strict = is_method or app._is_strict
         self._pauses = is_method or app._on_max_attempts != "fail"
         self._rules = STRICT if self._is_strict else LENIENT

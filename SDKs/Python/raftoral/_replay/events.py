@@ -7,7 +7,7 @@ from typing import Any
 from .._errors import Mismatch, RunFailed, StepFailed
 from .._values import ending, error_of, recorded_rules
 from .._wire import schema as pb
-from .._wire.names import MAP_NAME, PAUSE_SOURCE, PROGRESS_MEMO, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL
+from .._wire.names import DISCARD_PREFIX, MAP_NAME, PAUSE_SOURCE, PROGRESS_MEMO, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL
 from .context import Context
 from .ids import well_formed
 from .object_ids import is_call_id
@@ -99,8 +99,10 @@ def _signaled(run: Run, event: pb.WorkflowExecutionSignaledEventAttributes, even
         run.was_woken_from_outside = not run.is_replaying
     elif name == MAP_NAME:
         run.maps.receive(event.input)
+    elif name.startswith(DISCARD_PREFIX):
+        run.signals.discard(name)
     elif name != STREAM_SIGNAL:
-        run.signals.add(name, Signal(event_id, event.input))
+        run.signals.add(run, name, Signal(event_id, event.input))
 
 
 @_on("workflow_execution_cancel_requested")
@@ -108,6 +110,7 @@ def _cancel_requested(run: Run, _: pb.WorkflowExecutionCancelRequestedEventAttri
     if not run.is_cancel_requested:
         run.is_cancel_requested = True
         run.lost_wakeups = None
+        run.signals.waive()
         run.call_soon(run.cancel_function)
         run.call_soon(run.updates.cancel)
 
@@ -206,7 +209,7 @@ def _timer_started(run: Run, event: pb.TimerStartedEventAttributes, event_id: in
 @_on("timer_fired")
 def _timer_fired(run: Run, event: pb.TimerFiredEventAttributes, _: int) -> None:
     timer = run.recorded.pop(event.started_event_id)
-    timer.fire() if isinstance(timer, Timer) else timer.end()
+    run.signals.fire(run, timer.fire if isinstance(timer, Timer) else timer.end)
 
 
 @_on("timer_canceled")

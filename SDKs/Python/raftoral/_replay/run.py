@@ -22,6 +22,7 @@ from .definitions import Host
 from .draws import Draws
 from .generators import Generators
 from .ids import POSITIONAL_MARK, Places, seeded_base
+from .inputs import begin_body
 from .loop import IO_REMEDY, Task
 from .maps.messages import MapState
 from .objects.holder import Holder
@@ -73,8 +74,6 @@ class Run(RunState):
     # The id by which its parent knows it, also after a reset.
     first_run_id = ""
     parent: pb.WorkflowExecution | None = None
-    # Whether release 0.5 may have run with its keys. Its format cannot tell, because a reset may change that.
-    may_have_old_keys = True
     is_cancel_requested = has_timeout = False
     # The cancellation has come while its return waited for open work.
     is_return_cancelled = False
@@ -156,7 +155,7 @@ class Run(RunState):
             if is_own and SIGNALS_HEADER in fields:
                 carried = pb.Payloads.FromString(fields[SIGNALS_HEADER].data).payloads
                 for number, (name, payload) in enumerate(zip(json.loads(carried[0].data), carried[1:], strict=True), 1):
-                    self.signals.add(name, Signal(-number, pb.Payloads(payloads=[payload])))
+                    self.signals.add(self, name, Signal(-number, pb.Payloads(payloads=[payload])))
         function, variables = self.function, of_function(self.rules, self.host.variables)
         try:
             self.result_hint = function._hint_for(self.rules)
@@ -169,9 +168,7 @@ class Run(RunState):
             self.latest_time = holder.granted_time
             self.main = self.begin_task(variables.run(holder.begin, self, make_context(self), started.input), None, variables)
             return
-        what = f"the input of {function.name}"
-        args, kwargs = variables.run(self.rules.unpack_call, function._parameters, started.input, what, self, "input")
-        self.main = self.begin_task(function._body(make_context(self), *args, **kwargs), None, variables)
+        self.main = self.begin_task(variables.run(begin_body, self, self.rules, make_context(self), started.input), None, variables)
 
     def settle(self) -> None:
         self.was_woken_from_outside = False
@@ -185,6 +182,9 @@ class Run(RunState):
             sys.set_asyncgen_hooks(self.generators.begin, self.generators.finalize)
         try:
             RunState.settle(self)
+            while self.signals.held_timers and not self.signals.find_stuck(self):
+                self.signals.held_timers.popleft()()
+                RunState.settle(self)
             for _ in range(_CLEANUP_ROUND_COUNT) if self.tasks and self.main.done() or self.generators.begun else ():
                 if not (self.main.done() and self.begin_cleanup()):
                     break
@@ -376,6 +376,7 @@ class Run(RunState):
         self.is_eviction_due = bool(self.hold_count)
         if self.is_eviction_due or self.is_evicted:
             return
+        self.signals.held_timers.clear()
         super().evict()
         # Without these cycles, most of the run is freed before the garbage collector looks.
         self.open.clear()

@@ -1,17 +1,19 @@
 """The signals that a run has not taken yet, and those who wait for them.
 
-A marker records where the code has taken each signal. That tells a value which never fitted, and is set aside, from one which
-former code has read. It also shows when a change of code would give a signal to another wait.
+A marker records where the code has taken each signal, and another that a wait has passed one over because it did not fit. So a
+replay gives each wait the same signal, whatever fits today. While a wait has only unfit signals, no workflow task completes.
 """
 
 import collections
 import dataclasses
+import shlex
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from .. import _values as values
 from .._errors import Unfit, log
 from .._wire import schema as pb
-from .._wire.names import UNFIT_MARKER
+from .._wire.names import DISCARD_PREFIX, UNFIT_MARKER
 from .loop import Future
 from .state import RunState, changed, marker
 
@@ -23,6 +25,10 @@ class Signal:
     # The id of its event. Those that the former run has left count down from -1.
     id: int
     packed: pb.Payloads
+    # A wait has passed it over.
+    is_unfit: bool = False
+    # The run's cancellation has followed it, so it makes no wait stuck.
+    is_waived: bool = False
 
 
 class _Record(NamedTuple):
@@ -35,13 +41,18 @@ class Receiver(Future):
     is_wait = True
     # Such as ` at shop.py:12`.
     line = ""
+    # Why the signals that it has passed over do not fit, by their ids.
+    reasons: dict[int, str]
 
 
 class Signals:
     def __init__(self) -> None:
         self.queues: dict[str, collections.deque[Signal]] = collections.defaultdict(collections.deque)
         self.receivers: dict[str, list[Receiver]] = {}
+        # Those that have a marker.
         self.unfit_ids: set[int] = set()
+        # They have fired while a wait was stuck.
+        self.held_timers: collections.deque[Callable[[], None]] = collections.deque()
         # By the ids of the signals that the replay has yet to take.
         self.records: dict[int, _Record] = {}
         self.recorded_waits: set[tuple[str, str]] = set()
@@ -52,15 +63,32 @@ class Signals:
             self.records[signal_id] = _Record(position, name, event_id)
             self.recorded_waits.add((position, name))
 
-    def add(self, name: str, signal: Signal) -> None:
+    def add(self, run: RunState, name: str, signal: Signal) -> None:
+        if signal.id in self.unfit_ids and not run.rules.keeps_unfit_signals:
+            return
         self.queues[name].append(signal)
+        self.wake(name)
+
+    def discard(self, request: str) -> None:
+        """Takes the name of the operator's signal."""
+        through, _, name = request.removeprefix(DISCARD_PREFIX).partition("/")
+        if name in self.queues and through.isascii() and through.isdigit():
+            self.queues[name] = collections.deque(one for one in self.queues[name] if not (one.is_unfit and one.id <= int(through)))
+            self.wake(name)
+
+    def waive(self) -> None:
+        for queue in self.queues.values():
+            for signal in queue:
+                signal.is_waived = True
+
+    def wake(self, name: str) -> None:
         for receiver in self.receivers.pop(name, ()):
             if not receiver.done():
                 receiver.set_result(None)
 
-    def arrival(self, run: RunState, name: str, line: str) -> Receiver:
+    def arrival(self, run: RunState, name: str, line: str, reasons: dict[int, str]) -> Receiver:
         receiver = Receiver(run)
-        receiver.line = line
+        receiver.line, receiver.reasons = line, reasons
         self.receivers[name] = [*(one for one in self.receivers.get(name, ()) if not one.done()), receiver]
         return receiver
 
@@ -69,36 +97,67 @@ class Signals:
         return [(name, one.line) for name, receivers in self.receivers.items() for one in receivers if not one.done()]
 
     def unread(self) -> list[tuple[str, pb.Payloads]]:
-        return [(name, one.packed) for name, queue in self.queues.items() for one in queue if one.id not in self.unfit_ids]
+        return [(name, one.packed) for name, queue in self.queues.items() for one in queue]
 
-    def take(self, run: RunState, name: str, hint: Any) -> Any:
-        """The value of the oldest signal that fits, or `NOTHING`."""
+    def find_stuck(self, run: RunState) -> tuple[str, int, str] | None:
+        """Of a wait that has only unfit signals: their name, the id of the last one, and why that does not fit."""
+        for name, receivers in self.receivers.items() if self.unfit_ids and not run.main.done() else ():
+            for reasons in (one.reasons for one in receivers if one.reasons and not one.done()):
+                if last := next((one for one in reversed(self.queues[name]) if one.id in reasons and not one.is_waived), None):
+                    return name, last.id, reasons[last.id]
+        return None
+
+    def check_stuck(self, run: RunState) -> None:
+        if stuck := self.find_stuck(run):
+            name, signal_id, reason = stuck
+            discard = shlex.join(["raftoral", "workflow", "discard", run.workflow_id, name, "--through", str(max(signal_id, 1))])
+            run.refuse(f"a signal waits for code that can take it: deploy that, or run `{discard}`. Now {reason}")
+
+    def fire(self, run: RunState, timer: Callable[[], None]) -> None:
+        """A timeout would say that no signal has come."""
+        self.held_timers.append(timer) if self.find_stuck(run) else timer()
+
+    def take(self, run: RunState, name: str, hint: Any, reasons: dict[int, str]) -> Any:
+        """The value of the oldest signal that fits, or `NOTHING`. A wait keeps its `reasons`, so it reads each signal once."""
         queue, what = self.queues[name], f"the signal '{name}'"
         if queue and not run.rules.records_seen:
             try:
                 return run.rules.unpack(queue.popleft().packed, hint, what)
             except ValueError as error:
                 raise ValueError(f"{what} does not fit its type; catch this ValueError to skip it: {error}") from None
-        while queue:
-            if (signal := queue.popleft()).id in self.unfit_ids:
-                continue
-            try:
-                value = run.rules.unpack(signal.packed, hint, what, run, f"signal {signal.id}")
-            except Exception as error:  # noqa: BLE001
-                if not isinstance(error, Unfit) or signal.id in self.records:
-                    run.stall(error)
-                self.set_aside(run, name, signal, error)
-            else:
+        index = 0
+        while index < len(queue):
+            if (signal := queue[index]).id not in reasons and (value := self.read(run, name, signal, hint, reasons)) is not NOTHING:
+                del queue[index]
                 self.record(run, name, signal)
                 return value
+            if run.rules.keeps_unfit_signals:
+                signal.is_unfit = True
+                index += 1
+            else:
+                del queue[index]
         return NOTHING
 
-    def set_aside(self, run: RunState, name: str, signal: Signal, error: Unfit) -> None:
+    def read(self, run: RunState, name: str, signal: Signal, hint: Any, reasons: dict[int, str]) -> Any:
+        is_marked, record = signal.id in self.unfit_ids, self.records.get(signal.id)
         # The error may quote the value, and no codec protects a summary.
         summary = f"signal '{name}'{f' of event {signal.id}' if signal.id > 0 else ''} does not fit its type"
-        run.notes.append(marker(UNFIT_MARKER, summary, signal=values.pack(signal.id)))
-        if not run.is_copy and not run.is_evicted:
-            log.warning("the run %r sets a signal aside, and waits for the next one: %s", run.workflow_id, error)
+        if is_marked and run.is_replaying and not (record and record.position == run.position):
+            reasons[signal.id] = f"the {summary}"
+            return NOTHING
+        try:
+            return run.rules.unpack(signal.packed, hint, f"the signal '{name}'", run, f"signal {signal.id}")
+        except Exception as error:  # noqa: BLE001
+            # If earlier code has read the signal, it is the type that has changed.
+            if not isinstance(error, Unfit) or record and not is_marked:
+                run.stall(error)
+            reasons[signal.id] = str(error)
+        if not is_marked:
+            self.unfit_ids.add(signal.id)
+            run.notes.append(marker(UNFIT_MARKER, summary, signal=values.pack(signal.id)))
+            if not run.is_copy and not run.is_evicted:
+                log.warning("the run %r passes a signal over: %s", run.workflow_id, reasons[signal.id])
+        return NOTHING
 
     def record(self, run: RunState, name: str, signal: Signal) -> None:
         position, what = run.position, f"the signal '{name}'"

@@ -60,6 +60,8 @@ class RunState(RunLoop):
     original_id: str
     derive_base: Callable[[], str] | None = None
     has_positional_keys = False
+    # Whether release 0.5 may have run with its keys. Its format cannot tell, because a reset may change that.
+    may_have_old_keys = True
     queue: str
     # The progress, which the next run inherits.
     memo: pb.Memo | None = None

@@ -44,6 +44,7 @@ def stack_trace(run: Run) -> str:
 
 def check_waits(run: Run) -> None:
     """A run that has left the cache would not even notice a wake-up from outside."""
+    run.signals.check_stuck(run)
     if run.has_open_work():
         return
     if run.was_woken_from_outside and not run.unsent:

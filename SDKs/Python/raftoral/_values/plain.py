@@ -139,7 +139,7 @@ def result_hint(function: Any) -> Any:
 
 
 class Parameters:
-    """Arguments travel by position, as those of Temporal's SDKs do. Only those for keyword-only parameters have names."""
+    """Arguments travel by position, as those of Temporal's SDKs do. Only keyword-only ones, and those after an omitted one, have names."""
 
     def __init__(self, function: Callable[..., Any], skipped: int = 0) -> None:
         self.function = unwrapped(function)
@@ -148,6 +148,7 @@ class Parameters:
         self.positional = [one for one in parameters if one.kind < one.KEYWORD_ONLY]
         self.keywords = [one.name for one in parameters if one.kind is one.KEYWORD_ONLY]
         self.has_names = len(self.positional) < len(parameters)
+        self.optional = [one for one in parameters if one.default is not one.empty]
 
     @functools.cached_property
     def hints(self) -> list[Any]:
@@ -168,15 +169,11 @@ class Parameters:
         parameter = self.positional[min(index, len(self.positional) - 1)]
         return parameter.kind is not parameter.VAR_POSITIONAL or parameter.annotation is not parameter.empty
 
-    def bound(self, args: Sequence[object], kwargs: dict[str, object]) -> Sequence[object]:
-        if not kwargs and len(args) == len(self.positional):
-            return args
+    def split(self, args: Sequence[object], kwargs: dict[str, Any], adds_defaults: bool = False) -> tuple[Sequence[object], dict[str, Any]]:
+        """The arguments as they travel. Declared names are sorted, so that another order of the parameters changes no input or key."""
+        if not kwargs and not self.has_names and len(args) == len(self.positional):
+            return args, kwargs
         bound = self.signature.bind(*args, **kwargs)
-        bound.apply_defaults()
-        return bound.args
-
-    def named(self, args: Sequence[object], kwargs: dict[str, object]) -> dict[str, object]:
-        """Declared names are sorted, so that another order of the parameters changes no input, and no key of a child."""
-        bound = self.signature.bind(*args, **kwargs)
-        bound.apply_defaults()
-        return dict.fromkeys(sorted(self.keywords)) | bound.kwargs
+        if adds_defaults:
+            bound.apply_defaults()
+        return bound.args, dict.fromkeys(sorted(bound.kwargs.keys() & self.keywords)) | bound.kwargs

@@ -149,10 +149,11 @@ class Rules(Format):
         return packed
 
     def pack_arguments(self, parameters: Parameters, args: Sequence[object], kwargs: dict[str, Any], what: str) -> pb.Payloads:
-        packed = pb.Payloads()
-        for index, item in enumerate(parameters.bound(args, kwargs)):
+        """Only the given ones, so that a worker whose function lacks an optional parameter can read them."""
+        packed, (positional, named) = pb.Payloads(), parameters.split(args, kwargs)
+        for index, item in enumerate(positional):
             self.put(item, packed.payloads.add(), _known(parameters.hint, index) if parameters.declares(index) else UNKNOWN, what)
-        if parameters.has_names and (named := parameters.named(args, kwargs)):
+        if named:
             for name, item in named.items():
                 self.put(item, packed.payloads.add(), _known(parameters.hint_by_name, name), what)
             packed.payloads.add(metadata={"encoding": plain.KEYWORDS_ENCODING}, data=plain.to_json(list(named)))
@@ -292,11 +293,8 @@ def recorded_rules(flags: Sequence[int]) -> Rules:
     return rules
 
 
-def digest(
-    parameters: Parameters, args: Sequence[object], kwargs: dict[str, Any], packed: pb.Payloads, may_be_old: bool = False
-) -> str:
+def digest(bound: Sequence[object], named: dict[str, Any], packed: pb.Payloads, may_be_old: bool = False) -> str:
     """The digest of arguments as format 1 writes them, because a reset can change a run's format, but not its keys."""
-    bound, named = parameters.bound(args, kwargs), parameters.has_names and parameters.named(args, kwargs)
     if any(NOTES_KEY in payload.metadata for payload in packed.payloads):
         packed = pb.Payloads(payloads=[pb.Payload(data=payload.data) for payload in packed.payloads])
         with contextlib.suppress(Unstorable):

@@ -75,6 +75,10 @@ class Format:
         self.has_lenient_digests = since_3
         # A `Date` of TypeScript is read as a time, not as its text.
         self.has_dates = since_3
+        # An unfit signal waits for other code. Otherwise it is set aside for good.
+        self.keeps_unfit_signals = since_3
+        # The inputs of children and next runs lack the defaults of parameters, and a run pins its own.
+        self.omits_defaults = since_3
         # In development, clocks, random values, I/O and changed arguments stall the run.
         self.checks_mistakes = since_3
         # The length of a wait may change. Without this, a running wait of another length is a change like any other.

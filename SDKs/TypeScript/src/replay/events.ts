@@ -3,7 +3,7 @@
 import { RunFailed, StepFailed } from "../errors";
 import { ending, errorOf } from "../values/failures";
 import { lengthOf } from "../wire/durations";
-import { MAP_NAME, PAUSE_SOURCE, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL } from "../wire/names";
+import { DISCARD_PREFIX, MAP_NAME, PAUSE_SOURCE, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL } from "../wire/names";
 import { isCallId } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
@@ -131,7 +131,8 @@ const HANDLERS: Handlers = {
     if (event.signalName === STREAM_SIGNAL || event.signalName === WAKE_SIGNAL) return;
     if (run.holder && event.signalName === STATE_NAME) return;
     if (event.signalName === MAP_NAME) return run.ownMaps().receive(event.input);
-    run.signals.add(event.signalName, id, event.input.payloads[0]);
+    if (event.signalName.startsWith(DISCARD_PREFIX)) run.signals.discard(event.signalName);
+    else run.signals.add(event.signalName, id, event.input.payloads[0]);
     run.wake();
   },
   workflowExecutionCancelRequested: (run) => run.cancel(),
@@ -152,8 +153,7 @@ const HANDLERS: Handlers = {
   },
   timerFired(run, event) {
     const timer = ended<Operation & Pick<Wait, "expire">>(run, event.startedEventId);
-    if (timer instanceof Wait) timer.fire();
-    else timer?.expire();
+    run.signals.fire(() => (timer instanceof Wait ? timer.fire() : timer?.expire()));
   },
   timerCanceled: (run, event, id) => withdrawn(run, ended(run, event.startedEventId), id),
 

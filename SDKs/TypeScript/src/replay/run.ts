@@ -130,6 +130,7 @@ export class Run extends RunState {
   cancel(): void {
     if (this.isCancelRequested) return;
     this.isCancelRequested = true;
+    this.signals.waive();
     if (this.awaitsWork()) this.outcome = { error: new Cancelled() };
     this.cancelAll([...this.open.values()].filter((operation) => !operation.scope?.isShielded));
     this.wake();
@@ -217,6 +218,7 @@ export class Run extends RunState {
   markers(): Init<api.Command>[] {
     if (this.maps && !this.hasEnded()) for (const window of this.maps.windows) window.checkRoom();
     if (!this.seen) return [];
+    this.signals.checkStuck();
     const isOver = this.hasEnded();
     const record = this.seen.flush(this.rules.checksChanges && !isOver ? this.unsent.size : 0);
     const markers = record ? [marker(SEEN_MARKER, { seen: { payloads: [JSON_PLAIN(bytesOf(JSON.stringify(record)))] } })] : [];

@@ -37,6 +37,8 @@ export abstract class Scheduler {
   request?: Cancellation;
   /** Is told once if something other than the history has continued the code. No workflow task is under way then. */
   onDisturbed?: (error: Error) => void;
+  /** Is called when the code is blocked, and no wait can end. */
+  onIdle?: () => void;
   /** The call of an object watches its state while its code is blocked. */
   abstract holder?: { noteAwake(): void; noteBlocked(): void; beginReading(): void; endReading(): Error | undefined };
   protected isActive = false;
@@ -115,6 +117,7 @@ export abstract class Scheduler {
         wait.poll?.();
       }
     }
+    if (!this.isAwake) this.onIdle?.();
     if (!this.isAwake && !this.outcome && !this.open.size) this.waitsForNothing();
   }
 

@@ -96,6 +96,10 @@ export class Seen {
     return this.ownPast().signals.has(signalId);
   }
 
+  wasTakenHere(signalId: number): boolean {
+    return this.ownPast().signals.get(signalId)?.position === this.position;
+  }
+
   take(name: string, signalId: number, isPast: boolean): void {
     const { position } = this;
     const past = this.ownPast();

@@ -1,12 +1,16 @@
 // The signals that a run has got, and that its code has not taken yet.
+//
+// A marker records that a wait has passed a signal over because it did not fit. So a replay gives each wait the same signal,
+// whatever fits today. While a wait has only unfit signals, no workflow task completes.
 
 import { Unfit, UsageError } from "../errors";
-import { UNFIT_MARKER } from "../wire/names";
+import { DISCARD_PREFIX, UNFIT_MARKER } from "../wire/names";
 import { decode, encode } from "../wire/protobuf";
 import type { Payload } from "../wire/schema";
 import { pack, put, take } from "../wire/values";
 import { marker, summarized } from "./commands";
 import type { Operation } from "./operation";
+import type { Wait } from "./operations";
 import type { Seen } from "./seen";
 import type { RunState } from "./state";
 
@@ -17,21 +21,72 @@ interface Arrival {
   payload: Payload;
   /** A wait has taken it before, which the history records. */
   isReturned?: boolean;
+  /** Why it does not fit, by the waits that have passed it over. */
+  reasons?: WeakMap<Operation, string>;
+  /** The run's cancellation has followed it, so it makes no wait stuck. */
+  isWaived?: boolean;
+}
+
+function shellWord(word: string): string {
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'"'"'`)}'`;
 }
 
 export class Signals {
-  /** The ids of those that were set aside. A replay skips them, also if they would fit now. */
+  /** The ids of those that have a marker. */
   readonly unfit = new Set<number>();
   private readonly unread = new Map<string, Arrival[]>();
   private readonly taken = new WeakMap<Operation, Arrival>();
+  /** They have fired while a wait was stuck. */
+  private readonly heldTimers: (() => void)[] = [];
   private isReading = false;
 
   constructor(private readonly run: RunState) {}
 
   add(name: string, id: number, payload = put(undefined)): void {
-    if (this.unfit.delete(id)) return;
+    if (!this.run.rules.keepsUnfitSignals && this.unfit.has(id)) return;
     const arrival = { name, id, payload };
     if (!this.unread.get(name)?.push(arrival)) this.unread.set(name, [arrival]);
+  }
+
+  /** Takes the name of the operator's signal. */
+  discard(request: string): void {
+    const [, through, name] = /^(\d+)\/(.*)$/s.exec(request.slice(DISCARD_PREFIX.length)) ?? [];
+    const kept = this.unread.get(name)?.filter(({ id, reasons }) => !reasons || id > Number(through));
+    if (kept) this.unread.set(name, kept);
+  }
+
+  waive(): void {
+    for (const arrivals of this.unread.values()) for (const arrival of arrivals) arrival.isWaived = true;
+  }
+
+  /** Of a wait that has only unfit signals: the last one, and why it does not fit. */
+  private findStuck(): [Arrival, string] | undefined {
+    if (!this.unfit.size || this.run.outcome) return undefined;
+    for (const wait of this.run.polled) {
+      const arrivals = this.unread.get((wait as Wait).signalName as string) ?? [];
+      const last = arrivals.filter((one) => !one.isWaived && one.reasons?.has(wait)).at(-1);
+      if (last) return [last, String(last.reasons?.get(wait))];
+    }
+    return undefined;
+  }
+
+  checkStuck(): void {
+    const [arrival, reason] = this.findStuck() ?? [];
+    if (!arrival) return;
+    const words = [this.run.workflowId, arrival.name, "--through", String(Math.max(arrival.id, 1))].map(shellWord).join(" ");
+    this.run.refuse(
+      `a signal waits for code that can take it: deploy that, or run \`raftoral workflow discard ${words}\`. Now ${reason}`,
+    );
+  }
+
+  /** A timeout would say that no signal has come. */
+  fire(timer: () => void): void {
+    const { run, heldTimers } = this;
+    if (!this.findStuck()) return timer();
+    heldTimers.push(timer);
+    run.onIdle = () => {
+      while (heldTimers.length && !run.isAwake && !this.findStuck()) heldTimers.shift()?.();
+    };
   }
 
   has(name: string): boolean {
@@ -56,21 +111,30 @@ export class Signals {
   offer(name: string, wait: Operation): void {
     const { run } = this;
     if (this.isReading) run.refuse("the schema of a signal waits for I/O or a timer: move that check into a step");
-    const arrival = this.unread.get(name)?.shift();
-    if (!arrival) return;
+    const arrivals = this.unread.get(name) ?? [];
+    const index = arrivals.findIndex((arrival) => !arrival.reasons?.has(wait) && !this.passesInReplay(arrival, wait));
+    if (index < 0) return;
+    const arrival = index ? arrivals.splice(index, 1)[0] : (arrivals.shift() as Arrival);
     this.taken.set(wait, arrival);
-    if (run.seen) this.read(arrival, wait, run.seen).catch((error) => run.stall(error));
+    if (run.seen) this.read(arrival, index, wait, run.seen).catch((error) => run.stall(error));
     else wait.complete({ payloads: [arrival.payload] });
   }
 
   /** Makes the signal of this wait the oldest unread one again, because no code gets its value. */
   giveBack(wait: Operation): void {
     const arrival = this.taken.get(wait);
-    if (arrival) this.unread.get(arrival.name)?.unshift({ ...arrival, isReturned: true });
+    if (arrival) this.unread.get(arrival.name)?.unshift({ ...arrival, isReturned: true, reasons: undefined });
+  }
+
+  private passesInReplay(arrival: Arrival, wait: Operation): boolean {
+    const { run } = this;
+    if (!run.isReplaying || arrival.isReturned || !this.unfit.has(arrival.id) || run.seen?.wasTakenHere(arrival.id)) return false;
+    this.pass(arrival, wait, `the signal '${arrival.name}' does not fit its schema`);
+    return true;
   }
 
   /** The code stays blocked meanwhile, so a replay that skips an unfit signal has the same order. */
-  private async read(arrival: Arrival, wait: Operation, seen: Seen): Promise<void> {
+  private async read(arrival: Arrival, index: number, wait: Operation, seen: Seen): Promise<void> {
     const { run } = this;
     const { name, id, payload, isReturned } = arrival;
     run.isAwake = true;
@@ -84,10 +148,11 @@ export class Signals {
       wait.end(value);
     } catch (error) {
       // If earlier code has read the signal, it is the schema that has changed.
-      const isNew = !isReturned && !seen.wasTaken(id);
+      const isNew = !isReturned && (this.unfit.has(id) || !seen.wasTaken(id));
       if (error instanceof Unfit && isNew) {
         this.taken.delete(wait);
-        this.setAside(arrival, error);
+        this.pass(arrival, wait, error.message);
+        if (run.rules.keepsUnfitSignals) this.unread.get(name)?.splice(index, 0, arrival);
       } else {
         if (error instanceof UsageError || !run.mayCatch(`signal ${id}`, error, isNew)) throw error;
         if (!isReturned) seen.take(name, id, run.isReplaying);
@@ -97,9 +162,12 @@ export class Signals {
     this.isReading = false;
   }
 
-  private setAside({ name, id }: Arrival, error: Error): void {
-    const { run } = this;
+  private pass(arrival: Arrival, wait: Operation, reason: string): void {
+    const [{ run }, { name, id }] = [this, arrival];
+    arrival.reasons = (arrival.reasons ?? new WeakMap()).set(wait, reason);
+    if (this.unfit.has(id)) return;
+    this.unfit.add(id);
     run.notes.push(summarized(marker(UNFIT_MARKER, { signal: pack(id) }), `signal '${name}' does not fit its schema`));
-    run.logger.warn(`the run ${JSON.stringify(run.workflowId)} sets a signal aside, and waits for the next: ${error.message}`);
+    run.logger.warn(`the run ${JSON.stringify(run.workflowId)} passes a signal over: ${reason}`);
   }
 }

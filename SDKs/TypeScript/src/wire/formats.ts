@@ -65,6 +65,8 @@ export class Format {
   readonly hasSafeEnds = this.number >= 3;
   /** Two calls of objects with one id must have the same method and input. */
   readonly comparesCalls = this.number >= 3;
+  /** An unfit signal waits for other code. Otherwise it is set aside for good. */
+  readonly keepsUnfitSignals = this.number >= 3;
   /** In development, clocks, random values and I/O in a function stall the run. */
   readonly checksMistakes = this.number >= 3;
   /** The length of a wait may change. Without this, a running wait of another length is a change like any other. */

@@ -84,7 +84,8 @@ def plan_map(run: Run, function: object, items: Iterable[object], limit: int) ->
     rules = run.rules if run.rules.has_notes else LENIENT
     occurrences, whole = run.maps.occurrences, hashlib.sha256()
     for index, item in enumerate(listed):
-        packed = run.stored(rules.pack_arguments, function._parameters, (item,), {}, what=f"the item of {name}#{index}")
+        sent = run.convert(function._parameters.split, (item,), {}, not run.rules.omits_defaults)
+        packed = run.stored(rules.pack_arguments, function._parameters, *sent, what=f"the item of {name}#{index}")
         if (data := canonical(stored := packed.payloads[0].data, item)) is None:
             run.refuse(
                 f"item {index} of {map_id} holds a set that is not stored as exactly one list of its members, "

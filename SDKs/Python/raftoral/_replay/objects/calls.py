@@ -73,11 +73,9 @@ def _argument(value: object, payload: pb.Payload) -> object:
 
 
 def identity(parameters: values.Parameters, args: Sequence[object], kwargs: dict[str, object], packed: pb.Payloads) -> str:
-    """`packed` has the arguments as they are sent, with the defaults of the parameters."""
-    payloads = packed.payloads
-    by_name = {one.name: payload for one, payload in zip(parameters.positional, payloads, strict=False)}
-    if parameters.has_names:
-        by_name.update(zip(parameters.named(args, kwargs), payloads[len(parameters.bound(args, kwargs)) :], strict=False))
+    payloads, (positional, named) = packed.payloads, parameters.split(args, kwargs)
+    by_name = {one.name: payload for one, payload in zip(parameters.positional, payloads[: len(positional)], strict=False)}
+    by_name.update(zip(named, payloads[len(positional) :], strict=False))
     given = list(map(_argument, args, payloads)), {name: _argument(value, by_name[name]) for name, value in kwargs.items()}
     return hashlib.sha256(_text(given).encode()).hexdigest()
 

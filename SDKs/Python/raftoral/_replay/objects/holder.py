@@ -10,16 +10,18 @@ from uuid import UUID
 import pydantic_core
 
 from ... import _values as values
-from ..._errors import Failed, NestedTooDeeply, Unfit, UsageError
-from ..._values import STATE_BYTE_COUNT_MAX, STRICT, UnknownFields, admits, failure_of
+from ..._errors import Failed, NestedTooDeeply, UsageError
+from ..._values import STATE_BYTE_COUNT_MAX, STRICT, UnknownFields, failure_of
 from ..._wire import schema as pb
 from ..._wire.messages import command
 from ..._wire.names import STATE_NAME
 from ..definitions import ClassDefinition, Definition
+from ..inputs import WAIT_REMEDY, begin_body
 from ..object_ids import key_in, object_id
 from ..state import RunState, marker
 
 _SERVER_IDENTITY = "history-service"
+# Release 0.6 has failed calls with these types.
 _REFUSALS = "UnknownMethod", "BadArguments"
 _IMMUTABLE = {type(None), bool, int, float, str, bytes, Decimal, UUID, date, datetime, timedelta}
 
@@ -85,27 +87,16 @@ class Holder:
         # A part of a message would keep the whole history in memory.
         given = grant.workflow_execution_signaled_event_attributes.input.payloads
         self.stored = pb.Payload.FromString(given[0].SerializeToString()) if given else None
-        self.has_begun = task_count > 0
         name = _method_name(events[0].workflow_execution_started_event_attributes.input)
         self.method: Definition = objects._methods.get(name) or objects._stand_in
         if task_count == 1 and (end := events[-1].workflow_execution_failed_event_attributes.failure).application_failure_info.type in _REFUSALS:
             self.refusal = Failed(end.message, type=end.application_failure_info.type)
         elif name not in objects._methods:
-            self.refuse("UnknownMethod", f"{objects.name} has no method {name!r:.200}, but {sorted(objects._methods)}")
-
-    def refuse(self, kind: str, reason: str) -> None:
-        """A wrong call must not hold its key. But one that has begun may have acted, so there the code is wrong."""
-        if self.has_begun:
-            raise UsageError(f"{reason}. The call has begun with other code: restore that until it has ended")
-        self.refusal = Failed(f"{reason}. Correct the call or the workers, and call again with a new id", type=kind)
+            remedy = "The call has begun with other code: restore that until it has ended" if task_count else WAIT_REMEDY
+            raise UsageError(f"{objects.name} has no method {name!r:.200}. {remedy}. This worker has {sorted(objects._methods)}")
 
     def begin(self, run: RunState, context: object, packed: pb.Payloads) -> Any:
         """Returns the coroutine of the call."""
-        if not self.refusal:
-            try:
-                args, kwargs = self.arguments(run, pb.Payloads(payloads=packed.payloads[1:]))
-            except (TypeError, ValueError) as error:
-                self.refuse("BadArguments", f"{self.method.name} cannot take its arguments: {error}")
         if self.refusal:
             return _fail(self.refusal)
         if self.stored is None:
@@ -113,16 +104,7 @@ class Holder:
         else:
             self.state, self.unknown = self.type.read(self.stored, run, "state")
             self.type.check_defaults(run.pinned("state"))
-        return self.method._body(context, *args, **kwargs)
-
-    def arguments(self, run: RunState, packed: pb.Payloads) -> tuple[list[Any], dict[str, Any]]:
-        parameters, what = self.method._parameters, "the input"
-        args, kwargs = STRICT.unpack_call(parameters, packed, what, run, "input")
-        hints = [*map(parameters.hint, range(len(args))), *map(parameters.hint_by_name, kwargs)]
-        for value, hint in zip((*args, *kwargs.values()), hints, strict=True):
-            if not admits(hint, value, what):
-                raise Unfit(f"{what} has {type(value).__name__} where its type hint says {getattr(hint, '__name__', hint)}")
-        return args, kwargs
+        return begin_body(run, STRICT, context, pb.Payloads(payloads=packed.payloads[1:]))
 
     def renew(self, run: RunState) -> None:
         """A pin keeps the defaults, which a replay could draw again, and a deploy could change."""

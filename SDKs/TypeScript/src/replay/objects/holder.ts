@@ -49,7 +49,7 @@ export class Holder {
   async perform(context: Context, input: Payloads): Promise<unknown> {
     const { run, served } = this;
     const refuse = (error: unknown): never => {
-      throw error instanceof Unfit ? this.refusal("BadArguments", error.message) : error;
+      throw error instanceof Unfit ? this.refusal(error.message) : error;
     };
     let values: unknown[] = [];
     try {
@@ -61,11 +61,11 @@ export class Holder {
     const method = served.methods.get(name as string);
     if (!method) {
       const shown = typeof name === "string" ? name.slice(0, 100) : "";
-      throw this.refusal("UnknownMethod", `${run.name} has no method '${shown}': call one of [${[...served.methods.keys()]}]`);
+      throw this.refusal(`${run.name} has no method '${shown}', but [${[...served.methods.keys()]}]`);
     }
     run.name = `${run.name}.${name}`;
     if (method.schema) {
-      if (args.length > 1) throw this.refusal("BadArguments", `${run.name} has got ${args.length} arguments: give it one`);
+      if (args.length > 1) throw this.refusal(`${run.name} has got ${args.length} arguments, and takes one`);
       args[0] = await run.rules
         .validated(args[0], method.schema, `the input of ${run.name}`, { pins: run, key: "input" })
         .catch(refuse);
@@ -74,10 +74,12 @@ export class Holder {
     return method.body(context, ...args);
   }
 
-  /** A call that has begun may have acted, so it waits for the former code. */
-  private refusal(type: string, message: string): Error {
-    if (this.run.isReplaying) return new UsageError(`the call has begun with other code, so restore that. Now ${message}`);
-    return new Failed(message, { type });
+  /** It stalls the call, because another worker may have the code. */
+  private refusal(reason: string): Error {
+    const remedy = this.run.isReplaying
+      ? "the call has begun with other code, so restore that"
+      : "the call waits for a worker that can take it: deploy one, or cancel the call if it is a mistake";
+    return new UsageError(`${remedy}. Now ${reason}`);
   }
 
   clear(): void {

@@ -52,6 +52,17 @@ final class GroupChecker {
         owned.values.flatMap(\.values).first { $0.name == name && $0.range.contains(hash) }?.range
     }
 
+    /// The times in the log of the entries that can have given a workflow this timestamp; nil while its shard is frozen.
+    func logTimes(of timestamp: Int64, workflowID: String, in namespace: String) -> ClosedRange<Int64>? {
+        guard let group = owner(of: namespace, hash: StableHash.workflow(workflowID, in: namespace)) else { return nil }
+        let times: [Int64] = checker.entries(of: group).compactMap {
+            guard $0.kind == .normal, let time = try? ProposalEnvelope(decoding: $0.data).time else { return nil }
+            return time.workflows == timestamp ? time.log : nil
+        }
+        // A recovery applies entries that nothing observes.
+        return (times.min() ?? timestamp)...(times.max() ?? timestamp)
+    }
+
     func owners(of name: String) -> [GroupID] {
         owned.filter { $0.value.values.contains { $0.name == name } }.keys.sorted()
     }

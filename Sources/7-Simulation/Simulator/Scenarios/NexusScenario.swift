@@ -84,7 +84,8 @@ final class NexusScenario: Scenario {
         checkTimes(events[...], names)
     }
 
-    /// Caller and handler may be in different groups, and no step may have an earlier time than its cause.
+    /// Caller and handler may be in different groups, and no step may have an earlier time in the log than its cause. Timestamps
+    /// follow the clock of each group, so they only tell which entries have the steps.
     private func checkTimes(_ events: ArraySlice<Temporal.HistoryEvent>, _ names: [Int64: String]) {
         guard let event = events.last else { return client.terminateAndFinish(client.name) }
         guard case .nexusOperationCompletedEventAttributes(let end)? = event.attributes,
@@ -97,13 +98,28 @@ final class NexusScenario: Scenario {
                 callback.state == .succeeded
             else { return client.after(200) { [unowned self] in checkTimes(events, names) } }
             let scheduled = events.first { $0.eventID == end.scheduledEventID }
-            let steps: [Temporal.Timestamp?] = [
-                scheduled?.eventTime, info.startTime, info.closeTime, event.eventTime, callback.lastAttemptCompleteTime,
+            let groups = client.simulation.checker.groups
+            let ofCaller = { [client] (time: Temporal.Timestamp?) in
+                groups.logTimes(of: time?.milliseconds ?? 0, workflowID: client.name, in: defaultNamespace)
+            }
+            let ofHandler = { [client] (time: Temporal.Timestamp?) in
+                groups.logTimes(of: time?.milliseconds ?? 0, workflowID: name, in: client.name)
+            }
+            let steps: [ClosedRange<Int64>?] = [
+                ofCaller(scheduled?.eventTime), ofHandler(info.startTime), ofHandler(info.closeTime),
+                ofCaller(event.eventTime), ofHandler(callback.lastAttemptCompleteTime),
             ]
-            let times = steps.map { $0?.milliseconds ?? 0 }
-            if times != times.sorted() {
-                client.fail(
-                    GroupChecker.cutRule, "\(name) is scheduled, begins, ends, completes and is confirmed at \(times)")
+            let times = steps.compactMap { $0 }
+            guard times.count == steps.count else {
+                return client.after(200) { [unowned self] in checkTimes(events, names) }
+            }
+            var earliest = Int64.min
+            for time in times {
+                earliest = max(earliest, time.lowerBound)
+                guard earliest > time.upperBound else { continue }
+                return client.fail(
+                    GroupChecker.cutRule,
+                    "\(name) is scheduled, begins, ends, completes and is confirmed at \(times.map(\.lowerBound))")
             }
             checkTimes(events.dropLast(), names)
         }

@@ -15,8 +15,11 @@ import XCTest
 final class ClockTests: XCTestCase {
     private let hour: Int64 = 3_600_000
 
-    private func start(_ disk: FaultDisk, _ network: SimulatedNetwork, daysLater: Int64 = 0) throws -> TestMachine {
+    private func start(
+        _ disk: FaultDisk, _ network: SimulatedNetwork, daysLater: Int64 = 0, level: UInt32 = Version.protocolLevel
+    ) throws -> TestMachine {
         let machine = TestMachine(disk: disk, network: network)
+        machine.protocolLevel = level
         machine.registry = .waiting
         machine.loop.wallOffsetMilliseconds += daysLater * 24 * hour
         guard case .success = machine.start() else { throw TestProblem(machine.outcomeText) }
@@ -48,6 +51,28 @@ final class ClockTests: XCTestCase {
         machine.pass { machine.status(of: "six hours") == .completed }
         XCTAssertEqual(machine.status(of: "six hours"), .completed)
         XCTAssertEqual(machine.status(of: "day"), .running)
+    }
+
+    /// How much later than a mark of `cluster verify` the first entries are, after a restart with a clock that is a day behind.
+    private func millisecondsAfterAMark(level: UInt32) throws -> Int64 {
+        let (disk, network) = (FaultDisk(seed: 3), SimulatedNetwork(world: SimulatedWorld(seed: 7)))
+        let first = try start(disk, network, level: level)
+        first.begin("before", milliseconds: hour)
+        first.loop.suspendedTime += .seconds(20)
+        let marked = try XCTUnwrap(first.node).workflows.group.milliseconds
+        _ = try XCTUnwrap(first.ask { node throws(GRPCStatus) in try await node.call(BeginVerifyRequest()) }).get()
+        let stored = first.now + .milliseconds(100)
+        first.pass { first.now >= stored }
+        first.end()
+        let second = try start(disk, network, daysLater: -1, level: level)
+        defer { second.end() }
+        second.begin("after", milliseconds: hour)
+        return try XCTUnwrap(second.node).workflows.machine.logMilliseconds - marked
+    }
+
+    func test_noEntryIsEarlierThanAMarkBeforeARestart() throws {
+        XCTAssertGreaterThanOrEqual(try millisecondsAfterAMark(level: Version.protocolLevel), 0)
+        XCTAssertLessThan(try millisecondsAfterAMark(level: Version.applicationsLevel), 0, "a released level stays")
     }
 
     func test_timePassesWhileAllNodesAreDown() throws {

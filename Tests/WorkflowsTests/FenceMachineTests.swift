@@ -42,6 +42,34 @@ final class FenceMachineTests: XCTestCase {
         XCTAssertNil(group.machine.fence.boundMilliseconds(members: [1]))
     }
 
+    func testAnEntryWithoutACommandLeavesItsTimeInTheStore() throws {
+        let group = try makeGroup()
+        group.engine.rules = .newest
+        var time = EntryTime(workflows: group.machine.newestMilliseconds, log: 0)
+        func check(_ payload: [UInt8], line: UInt = #line, _ apply: ([UInt8]) throws -> Void) throws {
+            index = index + 1
+            time = EntryTime(workflows: time.workflows + 10, log: time.workflows + 5_000)
+            var data = ProposalEnvelope.encode(
+                payload: payload, origin: ProposalID(node: 1, incarnation: 1, sequence: index.rawValue))
+            ProposalEnvelope.stamp(&data, time)
+            try apply(data)
+            group.save()
+            try group.restart()
+            XCTAssertEqual(group.machine.newestTime, time, line: line)
+        }
+        let mark = VerifyMark(id: 1, after: 0).encoded
+        try check(mark) { try group.machine.replay($0, at: index, from: nil) }
+        try check([0xFF]) { try group.machine.replay($0, at: index, from: nil) }
+        try check([0xFF]) {
+            let envelope = try ProposalEnvelope(decoding: $0)
+            XCTAssertTrue(group.machine.apply(envelope.payload, envelope.entry(at: index), proposal: nil))
+        }
+        try replay(FenceEntry.stop(successor: "").encoded, in: group)
+        let stopped = group.engine.newestMilliseconds
+        try check(mark) { try group.machine.replay($0, at: index, from: nil) }
+        XCTAssertEqual(group.engine.newestMilliseconds, stopped)
+    }
+
     func testAReplaySkipsWhatNodesSkipAndRefusesAHigherLevel() throws {
         let group = try makeGroup()
         for payload in [VerifyMark(id: 1, after: 0).encoded, [0xFF], [1, 99]] { try replay(payload, in: group) }

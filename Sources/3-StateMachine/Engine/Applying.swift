@@ -132,6 +132,12 @@ extension ExecutionMachine {
         return (result, change.effects)
     }
 
+    /// An entry without a command leaves only its time and its origin.
+    package func skip(_ context: ApplyContext) {
+        var context = context
+        _ = admit(&context)
+    }
+
     /// Makes it the namespace of the entry. False: the group owns no such namespace.
     private func enter(_ name: String) -> Bool {
         guard rules.hasNamespaces, !name.isEmpty else { return scope.isOwned }

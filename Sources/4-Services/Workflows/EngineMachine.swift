@@ -108,7 +108,10 @@ package final class EngineMachine: StateMachine {
         guard !awaitsFetch, turn != .closed, !batches.isFull(engine) else { return false }
         let proposed = proposal.map { unsafeDowncast($0, to: ProposedCommand.self) }
         let hasWaited = waiting.first?.entry.index == entry.index
-        guard let content = hasWaited ? waiting.first?.content : content(payload, proposed) else { return true }
+        guard let content = hasWaited ? waiting.first?.content : content(payload, proposed) else {
+            skip(entry)
+            return true
+        }
         var needs = Needs()
         collectNeeds(of: content, entry, &needs)
         guard needs.count == 0 else {
@@ -125,6 +128,15 @@ package final class EngineMachine: StateMachine {
         if hasWaited { waiting.removeFirst() }
         apply(content, entry, proposed)
         return true
+    }
+
+    package func skip(_ entry: AppliedEntry) {
+        guard engine.rules.timesAllEntries, !applyToFence([], entry) else { return }
+        recordTime(of: entry)
+        engine.skip(
+            ApplyContext(
+                group: engine.group, index: entry.index, timeMilliseconds: entry.timeMilliseconds, origin: entry.origin)
+        )
     }
 
     /// Returns whether entries may have waited for the next turn.
@@ -203,9 +215,9 @@ package final class EngineMachine: StateMachine {
         throws(StorageError)
     {
         try Self.check(level: engine.rules.level, at: entry.index)
+        if applyToFence(payload, entry) { return }
         // At a level that this program knows, running nodes skip the same unreadable entries.
-        guard !applyToFence(payload, entry), let content = ProposedCommand.Content(payload)
-        else { return }
+        guard let content = ProposedCommand.Content(payload) else { return skip(entry) }
         if case .execution(.raiseLevel(let raise), _, _, _) = content {
             try Self.check(level: raise.level, at: entry.index)
         }

@@ -381,6 +381,7 @@ final class RaftGroup {
         }
         let sequence = applied.origin.sequence
         if let found = VerifyMark(payload) {
+            machine.skip(applied)
             // Nobody waits for the marks that a start finds in the log.
             if entry.index > recoveredEnd { (mark, applyEnd) = (found, entry.index) }
         } else if !machine.apply(payload, applied, proposal: isOwn ? proposals.proposal(sequence) : nil) {

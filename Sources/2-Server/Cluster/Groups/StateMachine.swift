@@ -20,6 +20,9 @@ package protocol StateMachine: AnyObject {
     /// - Returns: false if nothing has happened, because the entry needs state that is not in memory. It is offered again in
     ///   later turns, while a `GroupService` reads that state.
     func apply(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) -> Bool
+    /// The entry has no command for the machine, which only records its time. Once the entry has left the log, only the state keeps
+    /// later entries from being earlier.
+    func skip(_ entry: AppliedEntry)
     /// The entry waits behind one that could not be applied. What it needs can be read at the same time.
     func lookAhead(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?)
     /// This node has made the proposal. What it needs can be read while it is replicated.
@@ -103,6 +106,7 @@ package struct PreparedState: @unchecked Sendable {
 }
 
 extension StateMachine {
+    package func skip(_ entry: AppliedEntry) {}
     package func lookAhead(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) {}
     package func anticipate(_ proposal: AnyObject) {}
     package func didStore() {}
@@ -136,9 +140,10 @@ extension StateMachine {
         invariant(apply(payload, entry, proposal: nil), "the machine has all its state in memory")
     }
 
-    /// Entries that Raft appends have no envelope, and change nothing. Nor does a `VerifyMark`.
+    /// Entries that Raft appends have no envelope, and change nothing.
     package func replay(_ data: [UInt8], at index: LogIndex, from database: StateDatabase?) throws(StorageError) {
-        guard let envelope = try? ProposalEnvelope(decoding: data), VerifyMark(envelope.payload) == nil else { return }
+        guard let envelope = try? ProposalEnvelope(decoding: data) else { return }
+        guard VerifyMark(envelope.payload) == nil else { return skip(envelope.entry(at: index)) }
         try replay(envelope.payload, envelope.entry(at: index), from: database)
     }
 

@@ -3,7 +3,7 @@ import RaftoralMessages
 import RaftoralRouter
 import RaftoralStorage
 
-/// The payload of an entry at which every replica computes checksums of its state. No machine sees it.
+/// The payload of an entry at which every replica computes checksums of its state. A machine sees only its time.
 ///
 ///     0 u8 | id u64 | index after which the runs to compare began u64
 package struct VerifyMark {

@@ -17,4 +17,8 @@ extension Rules {
 
     /// An attempt whose answer was lost obeys a cancellation or a pause that has come meanwhile. Before: its poll got it again.
     var withholdsReclaimedAttempts: Bool { isLevel9 }
+
+    /// The state records the time of a mark of `cluster verify`, and of an unreadable entry. Before: after a restart, the next entry
+    /// could be earlier than these.
+    package var timesAllEntries: Bool { isLevel11 }
 }

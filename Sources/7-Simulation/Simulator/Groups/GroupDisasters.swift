@@ -75,7 +75,7 @@ final class GroupDisasters {
         for entry in checker.entries(of: group) where entry.kind == .normal {
             guard let envelope = try? ProposalEnvelope(decoding: entry.data) else { continue }
             let time = envelope.time.log
-            // A mark of `cluster verify` changes no state, so a replica may have passed it.
+            // Below level 11, a mark of `cluster verify` changes no state, so a replica may have passed it.
             guard (time <= cut) != (entry.index <= backup.index), VerifyMark(envelope.payload) == nil else { continue }
             checker.fail(
                 Self.cutRule, "group \(group) ends at \(backup.index), and \(entry.index) is \(time - cut) ms later")

@@ -19,6 +19,7 @@ LAYERS = {
     "replay": "replay",
     "client": "client",
     "worker": "worker",
+    "check": "check",
     "app": "app api index",
     # Python's package also has `raftoral.testing` as an attribute.
     "testing": "testing init",

@@ -5,10 +5,12 @@ import contextlib
 import contextvars
 import functools
 import signal
+import sys
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Sequence
 from datetime import timedelta
-from typing import Any, Concatenate, Literal, ParamSpec, Protocol, TypeVar, Unpack, overload
+from typing import Any, Concatenate, Literal, NoReturn, ParamSpec, Protocol, TypeVar, Unpack, overload
 
+from ._check.cluster import check_cluster
 from ._client.blocking import BlockingClient, Caller
 from ._client.client import Client
 from ._client.functions import Startable, check_body, check_key
@@ -299,6 +301,19 @@ class App:
                 await stop.wait()
 
         asyncio.run(main())
+
+    def check(self, address: Address = None, **options: Unpack[ServeOptions]) -> NoReturn:
+        """Replays the open runs and reads the objects' states with this code, prints what would stall, and exits. It changes nothing.
+
+        It takes the options of `run`. The exit code is 0 if nothing would stall, 3 if something would, 4 if runs would stall only
+        once a name repeats, and 1 if it could not check everything.
+        """
+        check_names(options, ServeOptions)
+
+        async def main() -> int:
+            return await check_cluster(self, Client(Settings(address, {**options, "lazy": False})), options.get("queues", ()))
+
+        sys.exit(asyncio.run(main()))
 
     @contextlib.asynccontextmanager
     async def _open(self, client: Client) -> AsyncIterator[Client]:

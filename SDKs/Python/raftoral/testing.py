@@ -156,6 +156,6 @@ def serve_blocking(
 def replay(app: App, path: str | Path, *, codec: Codec | None = None, store: Location | None = None) -> int:
     """Replays the app's runs from a `raftoral export` file against the current code, and returns their count.
 
-    It runs no step and needs no server. Raises the error of the first run that does not fit.
+    It runs no step and needs no server. Raises the error of the first run that `App.check` would list.
     """
     return replay_file(app, path, codec, store)

@@ -1,3 +1,4 @@
+import { checkCluster } from "./check/cluster";
 import { Client } from "./client/client";
 import { Clients } from "./client/clients";
 import { type Body, Definition } from "./client/definition";
@@ -247,6 +248,20 @@ export class App {
     if (redirected) return redirected;
     const client = new Client(settings);
     return this.open(client, new Worker(this, client, options), options.lazy);
+  }
+
+  /**
+   * Replays the open runs and reads the objects' states with this code, and prints what would stall. It changes nothing.
+   *
+   * It takes the options of `serve`. It returns the exit code, and sets `process.exitCode` to it: 0 if nothing would stall,
+   * 3 if something would, and 1 if it could not check everything.
+   */
+  async check(address?: string | readonly string[], options: ServeOptions = {}): Promise<number> {
+    checkNames(options, SERVE_OPTIONS);
+    const queues = [this.queue, ...this.stepQueues, ...(options.queues ?? [])];
+    const code = await checkCluster(this, new Client(new Settings(address, options)), queues);
+    process.exitCode = code;
+    return code;
   }
 
   /** @internal The connection of the test that takes the place of this cluster. It serves, and stays open until the test ends. */

@@ -1,6 +1,7 @@
 """Durable functions in Django. docs/functions/frameworks.md is the manual.
 
-With "raftoral.django" in `INSTALLED_APPS`, `manage.py raftoral_worker shop.functions.app` runs a worker.
+With "raftoral.django" in `INSTALLED_APPS`, `manage.py raftoral_worker shop.functions.app` runs a worker,
+and `manage.py raftoral_check shop.functions.app` checks the code before a deploy.
 """
 
 import copy
@@ -9,7 +10,9 @@ from typing import Any, ParamSpec
 
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
+from django.core.management.base import CommandError
 from django.db import transaction
+from django.utils.module_loading import import_string
 
 from .._app import App, Function
 from .._client.blocking import BlockingClient
@@ -30,6 +33,17 @@ def _options_for(kind: type) -> dict[str, Any]:
     if unknown := given.keys() - known:
         raise ImproperlyConfigured(f"the setting RAFTORAL has no option '{min(unknown)}': use one of {', '.join(known)}")
     return {name: value for name, value in given.items() if name == "address" or name in kind.__annotations__}
+
+
+def _import_app(path: str) -> App:
+    remedy = "give the dotted path of a raftoral.App, such as shop.functions.app"
+    try:
+        app = import_string(path)
+    except ImportError as error:
+        raise CommandError(f"cannot import {path} ({error}): {remedy}") from error
+    if not isinstance(app, App):
+        raise CommandError(f"{path} is a {type(app).__name__}: {remedy}")
+    return app
 
 
 def client(app: App) -> BlockingClient:

@@ -18,6 +18,7 @@ import { convert } from "../wire/codec";
 import { RARE_PING_MILLISECONDS } from "../wire/peers";
 import { decode, encode, has, type Init } from "../wire/protobuf";
 import { offloadReadable } from "../wire/readers";
+import { OBJECT_BYTE_COUNT_MAX } from "../wire/references";
 import {
   EventType,
   type HistoryEvent,
@@ -28,6 +29,7 @@ import {
   type WorkflowExecution,
 } from "../wire/schema";
 import type { Settings } from "../wire/settings";
+import { checkSize, sizeOf } from "../wire/values";
 
 // The deadline of a call that waits for a run. Proxies often end silent calls after a minute.
 const WAIT_MILLISECONDS = 45_000;
@@ -139,6 +141,14 @@ export class Client {
       `${user} cannot be used, because this server or namespace has no objects: use a Raftoral cluster, ` +
       "and a namespace without older workflow ids that begin with 'raftoral/object/'";
     await this.require("hasObjects", refusal, patience);
+  }
+
+  /** With a codec, `seal` checks the size. */
+  checked(packed: Payloads, what: string): Payloads {
+    const { settings, limits } = this;
+    if (settings.store || !settings.codec)
+      checkSize(sizeOf(packed), what, settings.store ? OBJECT_BYTE_COUNT_MAX : limits.payloadBytes);
+    return packed;
   }
 
   /** None if the key has no state. */

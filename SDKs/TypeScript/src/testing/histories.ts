@@ -1,15 +1,12 @@
 // Replays the runs of an export.
 
 import type { App } from "../app";
+import { checkHistory } from "../check/verdicts";
 import { UsageError } from "../errors";
 import type { Codec, Store } from "../options";
-import { Feed } from "../replay/feed";
-import { isolated } from "../replay/isolation";
-import { Run } from "../replay/run";
-import { isOwnEnd, mismatch } from "../replay/verdict";
+import type { Host } from "../replay/host";
 import { convert } from "../wire/codec";
 import { duration } from "../wire/durations";
-import { calledKey } from "../wire/object-ids";
 import { type Field, type Fields, Kind, Shape, type Type, typeOf } from "../wire/protobuf";
 import { ContinueAsNewInitiator, EventType, type History } from "../wire/schema";
 import { readText } from "../wire/settings";
@@ -37,31 +34,9 @@ function readMessage(type: Type, fields: Fields): unknown {
   return message;
 }
 
-/** A call whose method has never run: it has waited for its key, or a worker has refused it. */
-function isUnbegunCall({ events }: History): boolean {
-  const { workflowId, workflowType } = events[0].workflowExecutionStartedEventAttributes;
-  if (calledKey(workflowId, workflowType.name) === undefined) return false;
-  const taskCount = events.filter((event) => event.eventType === EventType.WORKFLOW_TASK_COMPLETED).length;
-  const { type } = events[events.length - 1].workflowExecutionFailedEventAttributes.failure.applicationFailureInfo;
-  return taskCount <= Number(type === "UnknownMethod" || type === "BadArguments");
-}
-
-async function check(app: App, { events }: History): Promise<void> {
-  const run = new Run(
-    { app, logger: console, checked: (packed) => packed },
-    events[0].workflowExecutionStartedEventAttributes.workflowId,
-    true,
-  );
-  try {
-    await new Feed(run, events).advance();
-    if (!run.closingCommand() && isOwnEnd(events[events.length - 1])) throw mismatch(run, events.length, "the end");
-  } catch (cause) {
-    throw new UsageError(`the run '${run.workflowId}' does not replay: ${cause}`, { cause });
-  }
-}
-
 export async function replayFile(app: App, path: string, codec?: Codec, store?: string | Store): Promise<number> {
   const transfers = new Transfers({ codec, store: openStore(store), logger: console });
+  const host: Host = { app, logger: console, checked: (packed) => packed };
   let count = 0;
   for (const [index, line] of (await readText(path)).split("\n").entries()) {
     let history: History;
@@ -73,7 +48,10 @@ export async function replayFile(app: App, path: string, codec?: Codec, store?: 
     if (history.events[0]?.workflowExecutionStartedEventAttributes.taskQueue.name !== app.queue) continue;
     if (codec) await convert("History", history, codec, "decode");
     await transfers.fetch(survey(history.events), { patience: 0 });
-    if (!isUnbegunCall(history)) await isolated(() => check(app, history));
+    const { workflowId } = history.events[0].workflowExecutionStartedEventAttributes;
+    await checkHistory(host, [app.queue, ...app.stepQueues], workflowId, history.events).catch((cause) => {
+      throw new UsageError(`the run '${workflowId}' does not replay: ${cause}`, { cause });
+    });
     count++;
   }
   if (!count) throw new UsageError(`${path} has no run of the queue '${app.queue}'`);

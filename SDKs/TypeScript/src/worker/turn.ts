@@ -38,7 +38,7 @@ function readable(thrown: unknown): unknown {
   }
 }
 
-function unawaited(run: Run): UsageError {
+export function unawaited(run: Run): UsageError {
   const [cause] = run.unhandled?.values() ?? [];
   const problem = `the function has returned, but nothing awaits a step or a branch that has failed (${newFailure(cause).message})`;
   return new UsageError(`${problem}: await it, or catch its error`, { cause });

@@ -14,10 +14,8 @@ import type { StepBody } from "../types";
 import { milliseconds } from "../wire/durations";
 import { WORKER_KEY_SUFFIX } from "../wire/formats";
 import type { Init } from "../wire/protobuf";
-import { OBJECT_BYTE_COUNT_MAX } from "../wire/references";
 import * as api from "../wire/schema";
 import { CONNECT_OPTIONS } from "../wire/settings";
-import { checkSize, sizeOf } from "../wire/values";
 import { warnOfFirstBuild } from "./builds";
 import { watchGlobals } from "./mistakes";
 import { ABORT_MILLISECONDS } from "./phases";
@@ -90,12 +88,8 @@ export class Worker implements Host {
     this.runs = new Runs(this);
   }
 
-  /** With a codec, `Client.seal` checks the size. */
   checked(packed: api.Payloads, what: string): api.Payloads {
-    const { settings, limits } = this.client;
-    if (settings.store || !settings.codec)
-      checkSize(sizeOf(packed), what, settings.store ? OBJECT_BYTE_COUNT_MAX : limits.payloadBytes);
-    return packed;
+    return this.client.checked(packed, what);
   }
 
   /** With builds, only the server knows which one is current. */

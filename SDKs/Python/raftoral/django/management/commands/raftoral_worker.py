@@ -5,13 +5,11 @@ from typing import Any
 
 from django.core.management.base import BaseCommand, CommandError
 from django.db import connections
-from django.utils.module_loading import import_string
 
-from ...._app import App
 from ...._errors import CallError, UsageError
 from ...._worker import databases
 from ...._worker.worker import ServeOptions
-from ... import _options_for
+from ... import _import_app, _options_for
 
 
 class Command(BaseCommand):
@@ -23,13 +21,7 @@ class Command(BaseCommand):
         parser.add_argument("--only", action="append", metavar="QUEUE", help="Serve only this queue. May be repeated.")
 
     def handle(self, *_: object, **given: Any) -> None:
-        remedy = "give the dotted path of a raftoral.App, such as shop.functions.app"
-        try:
-            app = import_string(given["app"])
-        except ImportError as error:
-            raise CommandError(f"cannot import {given['app']} ({error}): {remedy}") from error
-        if not isinstance(app, App):
-            raise CommandError(f"{given['app']} is a {type(app).__name__}: {remedy}")
+        app = _import_app(given["app"])
         options = _options_for(ServeOptions) | {name: given[name] for name in ("threads", "only") if given[name] is not None}
         options.setdefault("threads", databases.thread_count() or databases.THREAD_COUNT)
         # Imports and system checks may have opened connections, which this thread never uses again.

@@ -1,0 +1,1 @@
+"""The check of changed code before a deploy."""

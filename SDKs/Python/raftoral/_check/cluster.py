@@ -1,0 +1,145 @@
+"""Checks the open runs and the states of an app, straight from the cluster. It only reads."""
+
+import asyncio
+import contextlib
+import sys
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
+from typing import Any, Protocol, TypeVar
+
+from .._client.client import Client
+from .._client.objects import ObjectClass
+from .._errors import CallError
+from .._replay import internals
+from .._values.attributes import conditions
+from .._wire import schema as pb
+from .._wire.transfers import survey
+from .report import Finding, Report, describe
+from .verdicts import ENDS, Code, LaterMismatch, Replayer
+
+# The histories or states that are in memory at a time.
+CONCURRENCY = 8
+_PAGE_RUN_COUNT = 1_000
+_PROGRESS_SECONDS = 2
+T = TypeVar("T")
+
+
+class _App(Code, Protocol):
+    _build: str | None
+
+    @property
+    def _objects(self) -> Mapping[str, ObjectClass[Any]]: ...
+
+
+def _open_runs(app: _App) -> str:
+    """Runs that are pinned to another build never meet this code."""
+    unpinned = ["TemporalWorkflowVersioningBehavior IS NULL", "TemporalWorkflowVersioningBehavior != 'Pinned'"]
+    own = conditions({"TemporalWorkerDeploymentVersion": f"{app.queue}:{app._build}"}) if app._build else []
+    return f"{conditions({'TaskQueue': app.queue})[0]} AND CloseTime IS NULL AND ({' OR '.join(unpinned + own)})"
+
+
+class _Check:
+    def __init__(self, app: _App, client: Client, queues: Collection[str]) -> None:
+        self.app, self.client = app, client
+        self.replayer, self.report = Replayer(app, client, queues), Report()
+        self.run_count = self.state_count = self.listed_count = 0
+        self.shown = time.monotonic()
+
+    async def everything(self) -> None:
+        query = _open_runs(self.app)
+        self.listed_count = (await self.client.call(pb.CountWorkflowExecutions, pb.CountWorkflowExecutionsRequest(query=query))).count
+        await self.each(self.runs(query), self.check_run)
+        await self.each(self.keys(), self.check_state)
+
+    async def runs(self, query: str) -> AsyncIterator[Sequence[pb.WorkflowExecutionInfo]]:
+        request = pb.ListWorkflowExecutionsRequest(query=query, page_size=_PAGE_RUN_COUNT)
+        while True:
+            page = await self.client.call(pb.ListWorkflowExecutions, request)
+            yield page.executions
+            if not page.next_page_token:
+                return
+            request.next_page_token = page.next_page_token
+
+    async def keys(self) -> AsyncIterator[list[tuple[ObjectClass[Any], str]]]:
+        for objects in self.app._objects.values():
+            async for page in objects._pages(self.client, ""):
+                yield [(objects, key) for key in page]
+
+    async def each(self, pages: AsyncIterator[Sequence[T]], check: Callable[[T], Awaitable[None]]) -> None:
+        async def take_turns() -> None:
+            for item in items:
+                await check(item)
+                if time.monotonic() - self.shown >= _PROGRESS_SECONDS:
+                    self.shown = time.monotonic()
+                    print(f"{self.run_count} of {self.listed_count} runs, {self.state_count} states", file=sys.stderr, flush=True)
+
+        async for page in pages:
+            items = iter(page)
+            try:
+                async with asyncio.TaskGroup() as group:
+                    for _ in range(CONCURRENCY):
+                        group.create_task(take_turns())
+            except ExceptionGroup as errors:
+                raise errors.exceptions[0] from None
+
+    def note_unread(self, subject: str, name: str, error: Exception) -> None:
+        """Without the cluster or the store, each further item would wait in vain."""
+        if isinstance(error, CallError) and error.code in ("UNAVAILABLE", "DEADLINE_EXCEEDED"):
+            raise error
+        self.report.add(Finding.UNCHECKED, subject, name, error)
+
+    async def check_run(self, listed: pb.WorkflowExecutionInfo) -> None:
+        client, workflow_id, subject = self.client, listed.execution.workflow_id, f"runs of {listed.type.name}"
+        try:
+            events = await self.history(workflow_id)
+            await client.channel.transfers.fetch(survey(events), client.settings.timeout)
+        except Exception as error:  # noqa: BLE001
+            return self.note_unread(subject, workflow_id, error)
+        if not events:
+            return None
+        verdict: asyncio.Future[BaseException | None] = client.channel.loop.create_future()
+        client.channel.loop.call_soon(lambda: verdict.cancelled() or verdict.set_result(self.replayer.verdict(workflow_id, events)))
+        if stall := await verdict:
+            self.report.add(Finding.STALLS_LATER if isinstance(stall, LaterMismatch) else Finding.STALLS, subject, workflow_id, stall)
+        self.run_count += 1
+
+    async def history(self, workflow_id: str) -> list[pb.HistoryEvent]:
+        """That of the id's newest run, which may have continued the listed one. It is empty if that has ended meanwhile."""
+        try:
+            events = [event async for page in self.client.pages(pb.WorkflowExecution(workflow_id=workflow_id)) for event in page.events]
+        except CallError as error:
+            if error.code != "NOT_FOUND":
+                raise
+            return []
+        is_own = events[0].workflow_execution_started_event_attributes.task_queue.name == self.app.queue
+        return events if is_own and events[-1].event_type not in ENDS else []
+
+    async def check_state(self, item: tuple[ObjectClass[Any], str]) -> None:
+        objects, key = item
+        subject = f"states of {objects.name}"
+        try:
+            stored = await objects._fetch(self.client, key)
+        except Exception as error:  # noqa: BLE001
+            return self.note_unread(subject, key, error)
+        try:
+            objects._state.read(stored)
+        except Exception as error:  # noqa: BLE001
+            self.report.add(Finding.STALLS, subject, key, error)
+        self.state_count += 1
+
+
+async def check_cluster(app: _App, client: Client, queues: Collection[str]) -> int:
+    """Opens and closes the client, prints the report, and returns the exit code."""
+    internals.check()
+    check, settings = _Check(app, client, queues), client.settings
+    place = f"'{app.queue}' in the namespace '{settings.namespace}' at {settings.addresses[0][0]}:{settings.addresses[0][1]}"
+    ending = None
+    with contextlib.closing(client.channel):
+        try:
+            await client.open()
+            await check.everything()
+        except Exception as error:  # noqa: BLE001
+            ending = f"The check of {place} could not finish, after {check.run_count} runs and {check.state_count} states: {describe(error)}"
+    report = check.report
+    print(*report.paragraphs(), ending or f"Checked {check.run_count} runs and {check.state_count} states of {place}: {report.summary()}.", sep="\n")
+    return Finding.UNCHECKED.value[0] if ending and not report.counts[Finding.STALLS] else report.exit_code

@@ -1,0 +1,115 @@
+"""What a worker would do with one history. It runs no step, and sends nothing."""
+
+import contextvars
+from collections.abc import Callable, Collection, Mapping
+from typing import Protocol
+
+from .._client.client import Client
+from .._errors import Mismatch, UsageError
+from .._replay.definitions import ClassDefinition, Definition
+from .._replay.events import mismatch
+from .._replay.history import OWN_ENDS, feed
+from .._replay.objects.holder import _SERVER_IDENTITY, grant_in
+from .._replay.operations import Step
+from .._replay.run import Run
+from .._replay.waits import check_waits
+from .._wire import schema as pb
+from .._wire.names import STATE_NAME
+
+ENDS = {*OWN_ENDS, pb.EVENT_TYPE_WORKFLOW_EXECUTION_TERMINATED, pb.EVENT_TYPE_WORKFLOW_EXECUTION_TIMED_OUT}
+
+
+class LaterMismatch(Mismatch):
+    """A worker continues the run, but stalls it if a name repeats."""
+
+
+class Code(Protocol):
+    queue: str
+    _lease: float
+    _step_queues: list[str]
+
+    @property
+    def _objects(self) -> Mapping[str, ClassDefinition]: ...
+    def _function(self, name: str) -> Definition | ClassDefinition: ...
+
+
+class _WaitingCall(Run):
+    """It takes its method and its arguments, but runs no code, because only its turn tells the state that it gets."""
+
+    def settle(self) -> None:
+        if self.is_evicted:
+            super().settle()
+
+
+class Replayer:
+    """Stands for the worker. Without a client, the limits of the namespace are not known."""
+
+    observer: Callable[[Run, str, object], None] | None = None
+
+    def __init__(self, app: Code, client: Client | None = None, queues: Collection[str] = ()) -> None:
+        self.app, self.client = app, client
+        self.function, self.lease = app._function, app._lease
+        self.queues = {app.queue, *app._step_queues, *queues}
+        self.variables = contextvars.copy_context()
+
+    def check_payload(self, message: pb.Payloads, what: str) -> None:
+        if self.client:
+            self.client.check_payload(message, what)
+
+    def verdict(self, workflow_id: str, events: list[pb.HistoryEvent]) -> BaseException | None:
+        """The error for which the run would stall. Call it outside of a task, because tasks cannot nest."""
+        is_call = events[0].workflow_execution_started_event_attributes.workflow_type.name in self.app._objects
+        is_waiting = is_call and not grant_in(events)
+        if is_waiting and events[-1].event_type in ENDS:
+            return None
+        run = (_WaitingCall if is_waiting else Run)(self, workflow_id)
+        run.is_copy = True
+        run.has_store = bool(self.client and self.client.settings.store)
+        try:
+            if is_waiting:
+                feed(run, [*events, _grant(len(events) + 1)])
+            else:
+                self.replay(run, events)
+            return run.mistake
+        except KeyboardInterrupt:
+            raise
+        except BaseException as error:  # noqa: BLE001
+            return error
+        finally:
+            run.evict()
+
+    def replay(self, run: Run, events: list[pb.HistoryEvent]) -> None:
+        feed(run, events)
+        is_open = events[-1].event_type not in ENDS
+        if closing := run.closing_command():
+            if run.holder and is_open:
+                run.holder.close(closing, pb.RespondWorkflowTaskCompletedRequest(), run.limits.payload_bytes)
+            return
+        if events[-1].event_type in OWN_ENDS:
+            raise mismatch(run, len(events), "the end")
+        check_waits(run)
+        if is_open:
+            self.check_queues(run, events)
+            _check_repeats(run)
+
+    def check_queues(self, run: Run, events: list[pb.HistoryEvent]) -> None:
+        """A scheduled step stays in its queue. If the code still names that, some worker is meant to serve it."""
+        for event_id, step in run.recorded.items():
+            queue = events[event_id - 1].activity_task_scheduled_event_attributes.task_queue.name
+            if isinstance(step, Step) and queue and queue != step.options.queue and queue not in self.queues:
+                raise UsageError(f"{step.id} is open in the queue '{queue}', which the app no longer serves: keep its app.step_queue for now")
+
+
+def _grant(event_id: int) -> pb.HistoryEvent:
+    signal = {"signal_name": STATE_NAME, "identity": _SERVER_IDENTITY}
+    return pb.HistoryEvent(event_id=event_id, event_type=pb.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED, workflow_execution_signaled_event_attributes=signal)
+
+
+def _check_repeats(run: Run) -> None:
+    for operation_id, event_id in run.order.differing.items() if run.order and not run.allows_new_arguments else ():
+        if event_id:
+            raise LaterMismatch(
+                f"[TMPRL1100] Event {event_id} records {operation_id} with other arguments than the function gives it now. The run "
+                "continues, but stalls if that name repeats. If each call still means the same item, begin the function with "
+                "ctx.allow_new_arguments(). Otherwise restore the former arguments"
+            )

@@ -1,0 +1,136 @@
+// Checks the open runs and the states of an app, straight from the cluster. It only reads.
+
+import { type Client, codeOf, except } from "../client/client";
+import type { Host } from "../replay/host";
+import { checkRuntime } from "../replay/runtime";
+import type { Model } from "../values/models";
+import { conditions } from "../wire/attributes";
+import type { HistoryEvent, Payload, WorkflowExecutionInfo } from "../wire/schema";
+import { survey } from "../wire/transfers";
+import { describe, EXIT_CODES, Report } from "./report";
+import { checkHistory, isClosed } from "./verdicts";
+
+// The histories or states that are in memory at a time.
+const CONCURRENCY = 8;
+const PAGE_ITEM_COUNT = 1_000;
+const PROGRESS_MILLISECONDS = 2_000;
+type App = Host["app"] & { readonly build?: string };
+
+/** Runs that are pinned to another build never meet this code. */
+function openRuns({ queue, build }: App): string {
+  const unpinned = ["TemporalWorkflowVersioningBehavior IS NULL", "TemporalWorkflowVersioningBehavior != 'Pinned'"];
+  const own = build ? conditions({ TemporalWorkerDeploymentVersion: `${queue}:${build}` }) : [];
+  return `${conditions({ TaskQueue: queue })} AND CloseTime IS NULL AND (${[...unpinned, ...own].join(" OR ")})`;
+}
+
+class Check {
+  readonly report = new Report();
+  runCount = 0;
+  stateCount = 0;
+  private listedCount = 0;
+  private shown = performance.now();
+  private readonly host: Host;
+
+  constructor(
+    private readonly app: App,
+    private readonly client: Client,
+    private readonly queues: readonly string[],
+  ) {
+    this.host = { app, client, logger: client.settings.logger, checked: (packed, what) => client.checked(packed, what) };
+  }
+
+  async everything(): Promise<void> {
+    const { client } = this;
+    const query = openRuns(this.app);
+    this.listedCount = (await client.ask("CountWorkflowExecutions", { query })).count;
+    let nextPageToken: Buffer | undefined;
+    do {
+      const page = await client.ask("ListWorkflowExecutions", { query, pageSize: PAGE_ITEM_COUNT, nextPageToken });
+      await this.each(page.executions, (listed) => this.checkRun(listed));
+      nextPageToken = page.nextPageToken;
+    } while (nextPageToken.length);
+    for (const [objectClass, { model }] of this.app.classes) {
+      await client.requireObjects(objectClass);
+      let pageToken = "";
+      do {
+        const page = await client.ask("ListObjects", { objectClass, pageSize: PAGE_ITEM_COUNT, pageToken });
+        await this.each(page.objects, ({ key }) => this.checkState(model, key));
+        pageToken = page.nextPageToken;
+      } while (pageToken);
+    }
+  }
+
+  private async each<T>(page: T[], check: (item: T) => Promise<void>): Promise<void> {
+    const items = page.values();
+    const takeTurns = async (): Promise<void> => {
+      for (const item of items) {
+        await check(item);
+        if (performance.now() - this.shown < PROGRESS_MILLISECONDS) continue;
+        this.shown = performance.now();
+        console.error(`${this.runCount} of ${this.listedCount} runs, ${this.stateCount} states`);
+      }
+    };
+    await Promise.all(Array.from({ length: CONCURRENCY }, takeTurns));
+  }
+
+  /** Without the cluster or the store, each further item would wait in vain. */
+  private noteUnread(subject: string, name: string, error: unknown): void {
+    if (["UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED"].includes(codeOf(error))) throw error;
+    this.report.add("could not be checked", subject, name, error);
+  }
+
+  private async checkRun({ execution: { workflowId }, type }: WorkflowExecutionInfo): Promise<void> {
+    const { client } = this;
+    const subject = `runs of ${type.name}`;
+    let events: HistoryEvent[] | undefined;
+    try {
+      // The id's newest run may have continued the listed one, or have ended meanwhile.
+      events = await client.history({ execution: { workflowId } }).catch(except("NOT_FOUND"));
+      if (events?.[0].workflowExecutionStartedEventAttributes.taskQueue.name !== this.app.queue || isClosed(events)) return;
+      await client.channel.transfers.fetch(survey(events), { patience: client.settings.timeout });
+    } catch (error) {
+      return this.noteUnread(subject, workflowId, error);
+    }
+    await checkHistory(this.host, this.queues, workflowId, events).catch((error) =>
+      this.report.add("would stall", subject, workflowId, error),
+    );
+    this.runCount++;
+  }
+
+  private async checkState(model: Model, key: string): Promise<void> {
+    const subject = `states of ${model.name}`;
+    let stored: Payload | undefined;
+    try {
+      stored = await this.client.readState(model.name, key);
+    } catch (error) {
+      return this.noteUnread(subject, key, error);
+    }
+    try {
+      model.read(stored);
+    } catch (error) {
+      this.report.add("would stall", subject, key, error);
+    }
+    this.stateCount++;
+  }
+}
+
+/** Opens and closes the client, prints the report, and returns the exit code. */
+export async function checkCluster(app: App, client: Client, queues: readonly string[]): Promise<number> {
+  const check = new Check(app, client, queues);
+  const { report } = check;
+  const place = `'${app.queue}' in the namespace '${client.settings.namespace}' at ${client.settings.addresses[0].authority}`;
+  const counts = (): string => `${check.runCount} runs and ${check.stateCount} states`;
+  const print = (ending: string): void => console.log([...report.paragraphs(), ending].join("\n"));
+  try {
+    await checkRuntime();
+    await client.open();
+    await check.everything();
+    print(`Checked ${counts()} of ${place}: ${report.summary()}.`);
+    return report.exitCode();
+  } catch (error) {
+    print(`The check of ${place} could not finish, after ${counts()}: ${describe(error)}`);
+    return report.exitCode() || EXIT_CODES["could not be checked"];
+  } finally {
+    client.channel.close();
+  }
+}

@@ -1,0 +1,93 @@
+"""`app.check` tells what a deploy would stall, from the cluster, and `testing.replay` tells the same of an export."""
+
+import json
+
+import pytest
+from raftoral._check.report import CAUSE_COUNT_MAX, Finding, Report
+
+from functions.sites import Site, needs_raftoral, result
+from support.nodes import wait_for
+
+pytestmark = needs_raftoral
+LARGE_BYTE_COUNT = 3 << 20
+
+
+@pytest.fixture
+def site(processes, address, language):
+    with Site(processes, address, language, program="checked") as opened:
+        yield opened
+
+
+def check(site, **options):
+    program = site.worker(check=True, **options)
+    return program.wait(), program.out.text + program.err.text
+
+
+def histories(export):
+    return [json.loads(line).get("history") for line in export.splitlines()]
+
+
+def start_orders(site, *sizes):
+    runs = [site.start("order", size, id=f"{site.queue}-{number}") for number, size in enumerate(sizes)]
+    for run in runs:
+        site.await_events(run, "timer_started")
+    return runs
+
+
+def test_the_check_lists_what_would_stall_by_cause_and_changes_nothing(site):
+    store = site.folder / "store"
+    store.mkdir()
+    site.configure({"store": store}, sealed=True, store=store)
+    site.worker()
+    ended, *orders = start_orders(site, 0, 0, 0, LARGE_BYTE_COUNT)
+    ended.signal("packed")
+    result(ended)
+    site.await_events(site.start("report"), "activity_task_scheduled")
+    accounts = site.app.remote_object(site.queue, queue=site.queue)
+    for key in "ada", "bob":
+        result(site.client.start(accounts.remote_method("add").of(key), 5))
+    site.client.start(accounts.remote_method("expire").of("ada").options(delay=3600), 7)
+    export = "export", "--out", "-", "--query", f"TaskQueue = '{site.queue}' AND CloseTime IS NULL"
+    (site.folder / "runs").write_text(before := site.command(*export))
+    effects = site.effects()
+
+    is_python, fine = site.language == "python", (0, "Checked 5 runs and 2 states", "nothing would stall")
+    cases = {
+        "safe": fine,
+        "step": (3, "runs of order: 3 would stall, such as", "records mail#1", orders[0].id),
+        "function": (3, "runs of order: 3 would stall", "has no function 'order'"),
+        "bug": (3, "runs of order: 3 would stall", "typo", "checked."),
+        "text": (4, "runs of order: 3 would stall if a name repeats", "allow_new_arguments") if is_python else fine,
+        "queue": (3, "runs of report: 1 would stall", f"the queue '{site.queue}-slow'"),
+        "state": (3, f"states of {site.queue}: 2 would stall", "'ada'", "does not fit"),
+    }
+    for change, (code, *texts) in cases.items():
+        seen, said = check(site, change=change)
+        assert seen == code and all(text in said for text in texts), (change, said)
+        if change in ("safe", "text", "queue", "method"):
+            replay = site.worker(replay="runs", change=change)
+            assert bool(replay.wait()) == bool(code) and (not code or texts[-1] in replay.err.text), (change, replay.err.text)
+    assert (histories(site.command(*export)), site.effects()) == (histories(before), effects)
+
+    store.rename(site.folder / "moved")
+    store.mkdir()
+    code, said = check(site)
+    assert code == 1 and f"1 could not be checked, such as '{orders[2].id}'" in said and "Checked 4 runs" in said, said
+    code, said = check(site, namespace="missing")
+    assert code == 1 and "could not finish" in said, said
+
+
+def test_the_check_leaves_out_runs_that_are_pinned_to_another_build(site):
+    site.worker(build="1")
+    wait_for("the build", lambda: site.processes.run("deployment", "set-current", site.queue, "--build", "1", "--address", site.address)[0] == 0)
+    start_orders(site, 0)
+    assert [check(site, build=build, change="step")[0] for build in "12"] == [3, 0]
+
+
+def test_a_report_counts_any_number_of_causes_and_keeps_few():
+    report = Report()
+    for number in range(1_000):
+        report.add(Finding.STALLS, "runs of order", f"order-{number}", KeyError("x" * (number % 200)))
+    report.add(Finding.UNCHECKED, "runs of order", "order", OSError())
+    assert len(report.paragraphs()) == CAUSE_COUNT_MAX + 2
+    assert (report.summary(), report.exit_code) == ("1000 would stall, 1 could not be checked", 3)

@@ -194,6 +194,14 @@ def test_the_repair_of_a_clients_call_is_not_advised(bank):
     assert bank.plan(PAY).advice.action == "settle"
 
 
+def test_a_failure_that_the_sdk_has_raised_is_not_described_as_intended(bank):
+    for kind in "SoldOut", "BadState", "BadArguments", "UnknownMethod", "Deadlock":
+        failure = {"message": "no", "application_failure_info": {"type": kind, "non_retryable": True}}
+        bank.send("ada", "add", 1, id=kind)
+        bank.complete(bank.task(), command("fail_workflow_execution", failure=failure), sdk_metadata={"sdk_name": "raftoral-python"})
+        assert ("on purpose" in bank.plan(call_id("Account", "ada", kind)).advice.text) == (kind == "SoldOut")
+
+
 def test_the_advice_for_a_call_that_has_lost_its_key_says_what_the_call_has_done(bank):
     declined = {"message": "declined", "application_failure_info": {"non_retryable": True}}
     bank.send("ada", "add", 1, id="declined")

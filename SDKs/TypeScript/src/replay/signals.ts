@@ -81,11 +81,13 @@ export class Signals {
 
   /** A timeout would say that no signal has come. */
   fire(timer: () => void): void {
-    const { run, heldTimers } = this;
-    if (!this.findStuck()) return timer();
-    heldTimers.push(timer);
-    run.onIdle = () => {
-      while (heldTimers.length && !run.isAwake && !this.findStuck()) heldTimers.shift()?.();
+    if (!this.findStuck()) {
+      timer();
+      return;
+    }
+    this.heldTimers.push(timer);
+    this.run.onIdle = () => {
+      while (this.heldTimers.length && !this.run.isAwake && !this.findStuck()) this.heldTimers.shift()?.();
     };
   }
 

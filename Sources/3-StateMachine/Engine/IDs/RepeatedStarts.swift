@@ -47,7 +47,13 @@ extension ExecutionCommand.Start {
         let methods = [Self.method(in: header, request.input), Self.method(in: firstHeader, first.input)]
         if methods.allSatisfy(\.isPlain), methods[0].input != methods[1].input { throw last.otherStart }
         guard parent != nil || !header.hasName(withPrefix: SDKName.formatHeaderPrefix) else { return }
-        let inputs = [request.input, first.input].map { RequestDigest(names: [], payloads: $0[...]) }
+        var count = Int.max
+        if header.sendsDefaults != firstHeader.sendsDefaults {
+            count = Self.comparableCount(in: header.sendsDefaults ? first.input : request.input)
+        }
+        let inputs = [request.input, first.input].map {
+            Self.digest(of: NumberedFields($0[...]).all(PayloadsField.payloads).prefix(count))
+        }
         // Equal values may have other notes, as after the renaming of a class, and a function cannot compare them itself.
         if inputs.allSatisfy(\.isPlain), inputs[0].input != inputs[1].input { throw last.otherStart }
     }
@@ -56,9 +62,27 @@ extension ExecutionCommand.Start {
     private static func method(in header: HeaderFields, _ input: [UInt8]) -> RequestDigest {
         let payload =
             header.payload(SDKName.methodHeader) ?? NumberedFields(input[...]).all(PayloadsField.payloads).first
-        var payloads: [UInt8] = []
-        payloads.appendField(PayloadsField.payloads, payload ?? [])
-        return RequestDigest(names: [], payloads: payloads[...])
+        return digest(of: [payload ?? []])
+    }
+
+    /// How many payloads of an input without defaults have the same positions in one with defaults. Names move all but the method.
+    private static func comparableCount(in input: [UInt8]) -> Int {
+        let payloads = NumberedFields(input[...]).parts(PayloadsField.payloads)
+        let metadata = payloads.last?.parts(PayloadField.metadata) ?? []
+        return metadata.contains { $0.text(MapEntryField.value) == "raftoral/keywords" } ? 1 : payloads.count
+    }
+
+    private static func digest(of payloads: ArraySlice<ArraySlice<UInt8>>) -> RequestDigest {
+        var joined: [UInt8] = []
+        for payload in payloads { joined.appendField(PayloadsField.payloads, payload) }
+        return RequestDigest(names: [], payloads: joined[...])
+    }
+}
+
+extension HeaderFields {
+    /// Whether release 0.6 has made the call. Its input also has the defaults of the parameters that the caller has left out.
+    fileprivate var sendsDefaults: Bool {
+        payload(SDKName.formatHeaderPrefix + "2") != nil && payload(SDKName.formatHeaderPrefix + "3") == nil
     }
 }
 

@@ -9,6 +9,10 @@ struct FailureChain {
     private static let causeCountMax = 20
     /// The part of a failure's message that failure groups and repairs read.
     private static let messageByteCountMax = 1_000
+    /// The types with which our SDKs fail a run or a call. Only release 0.6 has raised the last two.
+    private static let typesOfSDK: Set = [
+        "BadState", "Deadlock", "NotStarted", "NotDelivered", "UnknownMethod", "BadArguments",
+    ]
 
     /// The outermost step that the failure names. Those within it belong to other runs.
     private(set) var step: (kind: RunStep.Kind, name: String, eventID: Int64)?
@@ -21,6 +25,8 @@ struct FailureChain {
     private(set) var isFinal = false
     /// A timeout or its worker has ended the attempt, and not its own code.
     private(set) var isInterruption = false
+    /// An SDK or the node has raised it, so it says nothing about what the code intends.
+    private(set) var isImposed = false
     private var messages: [String] = []
     /// A codec has replaced each message by the same placeholder.
     private var isEncoded = false
@@ -35,6 +41,7 @@ struct FailureChain {
                 (cause, message) = (failure.typeName.shortened(to: 100), text)
                 if case .applicationFailureInfo(let info)? = failure.failureInfo { isFinal = info.nonRetryable }
                 isInterruption = failure.leavesOutcomeUnknown
+                isImposed = Self.typesOfSDK.contains(cause) || cause == "Conflict" && failure.source == "Server"
             }
             let fields = NumberedFields(rest[...])
             let named = Self.step(of: failure, fields)

@@ -264,7 +264,8 @@ struct RunSteps {
             baseRunID = task.baseRunID
             resetID = id
         case .workflowExecutionFailedEventAttributes(let end):
-            hasFinalFailure = hasFinalFailure || isOfFunction || FailureChain(end.failure).isFinal
+            let failure = FailureChain(end.failure)
+            hasFinalFailure = hasFinalFailure || (isOfFunction ? !failure.isImposed : failure.isFinal)
         default: return
         }
     }
@@ -353,7 +354,7 @@ struct RunSteps {
         change(eventID ?? 0) { step in
             (step.outcome, step.endID) = (outcome, id)
             if !failure.isEmpty { step.failure = FailureChain(failure) }
-            step.isFinalFailure = step.failure?.isFinal == true
+            step.isFinalFailure = step.failure.map { $0.isFinal && !$0.isImposed } == true
         }
     }
 }

@@ -6,7 +6,7 @@ import RaftoralMessages
 package enum WorkflowCommands {
     package static let all: [any NamedCommand.Type] = [
         Start.self, Result.self, Describe.self, History.self, List.self, Count.self, Signal.self, Query.self,
-        Stack.self, Update.self, Reset.self, Dismiss.self, Cancel.self, Terminate.self,
+        Stack.self, Update.self, Discard.self, Reset.self, Dismiss.self, Cancel.self, Terminate.self,
         Pause.self, Unpause.self, Delete.self,
     ]
 

@@ -92,8 +92,8 @@ test("unknown fields follow their items, and a replacement without them stalls",
 test("without a schema, a replacement may drop entries, but no field of a newer initial state", async () => {
   const older = { count: 0, owner: { name: "" }, stock: { apples: 0 }, tags: {} };
   const newer = { ...older, tier: "gold", owner: { name: "", city: "Rome" } };
-  const fill = (ctx) => Object.assign(ctx.state, { stock: { apples: 1, pears: 2 }, tags: { red: 1 } });
-  const first = await call(pack(), newer, fill);
+  const fill = (ctx) => Object.assign(ctx.state, { ...newer, stock: { apples: 1, pears: 2 }, tags: { red: 1 } });
+  const first = await call(pack(), { ...older, tier: "", owner: { name: "", city: "" } }, fill);
   const second = await call(first.written, older, (ctx) => ctx.state.count++);
   for (const { written } of [first, second]) {
     const replace = (fields) => call(written, older, (ctx) => (ctx.state = { ...older, ...fields }));
@@ -101,6 +101,52 @@ test("without a schema, a replacement may drop entries, but no field of a newer 
     await rejects(replace({ tier: "gold" }), /would lose the unknown field value.owner.city/);
     equal((await replace(newer)).state, newer);
     equal((await call(written, older, (ctx) => delete ctx.state.tier)).state.tier, undefined);
+  }
+});
+
+test("after a rollback, any write may drop a field that holds its default, but none that was set", async () => {
+  const [plain, initial] = [({ text }) => ({ text }), { items: [], byId: {}, last: null }];
+  const spoken = ({ text, language = "en" }) => ({ text, language });
+  const chatOf = (item) => (chat) => ({
+    items: chat.items.map(item),
+    byId: Object.fromEntries(Object.entries(chat.byId).map(([id, one]) => [id, item(one)])),
+    last: chat.last && item(chat.last),
+  });
+  for (const write of [
+    ({ state }) => state.items.splice(0, 1, { text: "b" }),
+    ({ state }) => Object.assign(state.byId, { b: { text: "b" } }),
+    ({ state }) => Object.assign(state, { last: { text: "b" } }),
+    (ctx) => (ctx.state = { ...initial, items: [{ text: "b" }] }),
+  ]) {
+    for (const language of ["en", "de"]) {
+      const item = () => ({ text: "a", language });
+      const fill = (ctx) => (ctx.state = { items: [item()], byId: { a: item(), b: item() }, last: item() });
+      const first = await call(pack(), initial, fill, chatOf(spoken));
+      const second = await call(first.written, initial, (ctx) => ctx.state.items.push({ text: "c" }), chatOf(plain));
+      for (const { written } of [first, second]) {
+        const rolledBack = call(written, initial, write, chatOf(plain));
+        if (language === "en") match(JSON.stringify((await rolledBack).state), /"text":"b"/);
+        else await rejects(rolledBack, /would lose the unknown field value.*language/);
+      }
+    }
+  }
+  const { written } = await call(pack(), { count: 0, tier: "none" }, (ctx) => ctx.state.count++);
+  equal((await call(written, { count: 0, fee: 1 }, (ctx) => (ctx.state = { count: 5, fee: 1 }))).state, { count: 5, fee: 1 });
+});
+
+test("a waiting call survives a rollback unless it has set the new field", async () => {
+  for (const stored of [pack(), pack({ count: 1 })]) {
+    for (const tier of ["none", "gold"]) {
+      const run = granted(stored);
+      await advance(
+        run,
+        appOf({ count: 0, tier: "none" }, (ctx) => Object.assign(ctx.state, { count: 2, tier }) && lookLater(ctx)),
+      );
+      run.signal("go");
+      const rolledBack = advance(run, appOf({ count: 0 }, lookLater));
+      if (tier === "none") equal((await rolledBack).result.tier, "none");
+      else await rejects(rolledBack, /has set the field value.tier/);
+    }
   }
 });
 

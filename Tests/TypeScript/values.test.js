@@ -39,6 +39,23 @@ test("a run stalls if a renamed field takes a key that the run has not seen", as
   await assert.rejects(read("count"), /now takes 'count'/);
 });
 
+test("a replay may drop a stored field that holds its constant default, but no other", async () => {
+  const older = { count: () => 1 };
+  for (const [language, draw, isSafe] of [
+    ["en", () => "en", true],
+    ["de", () => "en", false],
+    ["2030-01-02", () => "2030-01-02", false],
+  ]) {
+    const markers = new Map();
+    const pins = { pinned: (key) => markers.get(key), pin: (key, payload) => markers.set(key, payload) };
+    const read = (fields) => STRICT.validated([{ count: 5, language }], schemaOf(fields), "it", { pins, key: "input" });
+    await read({ ...older, language: draw });
+    pins.isReplaying = true;
+    if (isSafe) assert.deepEqual(await read(older), [{ count: 5 }]);
+    else await assert.rejects(read(older), /language is now dropped/);
+  }
+});
+
 test("notes pass a codec that drops metadata", async () => {
   const reverse = (encoding) => (payloads) =>
     payloads.map(({ data }) => ({ metadata: { encoding: Buffer.from(encoding) }, data: Buffer.from(data).reverse() }));

@@ -166,7 +166,8 @@ def test_a_replay_with_a_changed_model_sees_what_the_run_saw_or_stalls():
         moved = fields.pop("a") if edit in ("remove", "rename") else None
         fields |= {"add": {"new": 2}, "add drawn": {"new": "drawn"}, "rename": {"z": moved}, "default": {"a": 2}}.get(edit, {})
         new = model_of(fields, is_dataclass)
-        drops_stored = rules is STRICT and edit == "remove" and any("a" in row for row in json.loads(packed.payloads[0].data))
+        is_set = any(row.get("a", 1) != 1 for row in json.loads(packed.payloads[0].data))
+        drops_stored = rules is STRICT and edit == "remove" and is_set
         try:
             replays = [rules.step_result("it", packed, list[new], history) for _ in range(2)]
         except Unfit:

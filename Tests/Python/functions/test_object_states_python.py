@@ -78,7 +78,7 @@ def hiding(form, retired=(), **added):
     item = model("Item", __config__={"frozen": True}, name=(str, "tea"), **added)
     item.__retired_fields__ = retired
     if form == "set":
-        return model("Cart", count=(int, 0), held=(frozenset[item], frozenset({item(), item(name="milk")})))
+        return model("Cart", count=(int, 0), held=(frozenset[item], frozenset({item(**dict.fromkeys(added, "given")), item(name="milk")})))
     dump, load = {
         "wrapped": (lambda one: [one.model_dump()], lambda data: data[0]),
         "json": (lambda one: one.model_dump_json(), json.loads),
@@ -124,7 +124,7 @@ def test_a_narrower_type_never_changes_a_stored_value(wide, narrow, lossy, exact
 def test_a_call_that_a_rollback_stalls_gets_the_harmless_advice_first():
     replay = SimpleNamespace(is_replaying=True, pinned=lambda key: None)
     with pytest.raises(raftoral.UsageError, match="dropped; after a rollback, deploy the newer code again, or reset.*deletes"):
-        StateType("Cart", model("Cart"), False).read(stored(model("Cart", extra=(int, 1))()), replay, "state")
+        StateType("Cart", model("Cart"), False).read(stored(model("Cart", extra=(int, 1))(extra=2)), replay, "state")
 
 
 def test_wrong_declarations_are_refused():

@@ -194,11 +194,11 @@ def test_a_changed_union_never_gives_another_member(chosen):
             read(hint)
 
 
-def test_a_new_run_refuses_a_renamed_class_and_a_strict_one_json_that_fits_two_classes():
+def test_a_new_run_refuses_a_renamed_member_and_a_strict_one_json_that_fits_two_classes():
     assert stored(Declined("a"), Approved | Declined, FORMAT_2, Approved | Refused) == Refused("a")
     assert LENIENT.unpack(values.pack({"id": "a"}), Approved | Declined, "it") == Approved("a")
-    with pytest.raises(Unfit, match="other types"):
-        stored(Declined("a"), Declined, STRICT, Refused)
+    with pytest.raises(Unfit, match="stored as Declined"):
+        stored(Declined("a"), Approved | Declined, STRICT, Approved | Refused)
     with pytest.raises(Unfit, match="fits both"):
         STRICT.unpack(values.pack({"id": "a"}), Approved | Declined, "it")
 
@@ -250,7 +250,7 @@ def test_the_data_has_aliases_and_its_digest_is_that_of_format_1():
     assert [json.loads(one.data) for one in new.payloads] == [{"amountCents": 5, "amount_cents": 5}, {"fullName": "a"}]
     assert [values.take(payload, type(one)) for payload, one in zip(new.payloads, args, strict=True)] == args
     assert names.NOTES_KEY in new.payloads[0].metadata and names.NOTES_KEY not in old.payloads[0].metadata
-    assert rules.digest(parameters, args, {}, old) == rules.digest(parameters, args, {}, new)
+    assert rules.digest(args, {}, old) == rules.digest(args, {}, new)
 
 
 @pytest.mark.parametrize("label", [b"binary/reversed", b"json/plain"])

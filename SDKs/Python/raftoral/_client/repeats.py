@@ -30,6 +30,9 @@ def _are_equal(function: Target, one: pb.Payload, other: pb.Payload) -> bool:
         return one == other
     if None in (classes := [_classes(one), _classes(other)]):
         return bool(values.take(one) == values.take(other))
+    # A deploy may have added or removed a field that nothing has set.
+    if classes[0] == classes[1] and one.data != other.data and values.given_data(one) == values.given_data(other):
+        return True
     # The equality of a class with a serializer may leave out a part, or go by item.
     if any(b'"serialized",' in payload.metadata[NOTES_KEY] for payload in (one, other)):
         return classes[0] == classes[1] and bool(values.take(one) == values.take(other))

@@ -5,8 +5,10 @@ If the code allows new ones, only a certain reordering does: the arguments that 
 """
 
 import hashlib
+from typing import Any
 
 from .._errors import Mismatch
+from .._values import given_data
 from .._wire import schema as pb
 from .._wire.codec import ARGUMENTS_KEY
 from .operations import Activity, CancelRequest, Child, Step, Timer
@@ -20,38 +22,33 @@ def _name(operation_id: str) -> str:
     return operation_id.rstrip("0123456789")
 
 
-def _of_input(packed: pb.Payloads, *target: str) -> bytes:
-    digests = [hashlib.sha256(one.data).digest() for one in packed.payloads]
+def _of_input(is_lenient: bool, packed: pb.Payloads, *target: str) -> bytes:
+    digests = [hashlib.sha256(given_data(one) if is_lenient else one.data).digest() for one in packed.payloads]
     return hashlib.sha256(ascii((target, digests)).encode()).digest()
 
 
-def _of_child(child: Child, packed: pb.Payloads, workflow_id: str) -> bytes:
-    return b"" if child.checks_own_record else _of_input(packed, child.chosen_id(workflow_id))
+def _of_start(operation: Operation, start: Any, is_lenient: bool) -> bytes:
+    """`start` has the attributes of its command or of its event."""
+    if isinstance(operation, Child):
+        return b"" if operation.checks_own_record else _of_input(is_lenient, start.input, operation.chosen_id(start.workflow_id))
+    execution = start.execution if hasattr(start, "execution") else start.workflow_execution
+    return _of_input(is_lenient, start.input, execution.workflow_id, start.signal_name)
 
 
-def _asked(operation: Operation) -> bytes:
+def _asked(operation: Operation, is_lenient: bool) -> bytes:
     if isinstance(operation, Step):
         return operation.digest
     if isinstance(operation, Activity):
-        return _of_input(operation.input)
-    if isinstance(operation, Child):
-        start = operation.command.start_child_workflow_execution_command_attributes
-        return _of_child(operation, start.input, start.workflow_id)
-    signal = operation.command.signal_external_workflow_execution_command_attributes
-    return _of_input(signal.input, signal.execution.workflow_id, signal.signal_name)
+        return _of_input(is_lenient, operation.input)
+    return _of_start(operation, getattr(operation.command, operation.command.WhichOneof("attributes")), is_lenient)
 
 
-def _recorded(operation: Operation, event: pb.HistoryEvent) -> bytes:
+def _recorded(operation: Operation, event: pb.HistoryEvent, is_lenient: bool) -> bytes:
+    start = getattr(event, event.WhichOneof("attributes"))
     if isinstance(operation, Step):
-        tickets = event.activity_task_scheduled_event_attributes.input.payloads
+        tickets = start.input.payloads
         return pb.Payload.FromString(tickets[0].metadata.get(ARGUMENTS_KEY, b"")).data if tickets else b""
-    if isinstance(operation, Activity):
-        return _of_input(event.activity_task_scheduled_event_attributes.input)
-    if isinstance(operation, Child):
-        start = event.start_child_workflow_execution_initiated_event_attributes
-        return _of_child(operation, start.input, start.workflow_id)
-    signal = event.signal_external_workflow_execution_initiated_event_attributes
-    return _of_input(signal.input, signal.workflow_execution.workflow_id, signal.signal_name)
+    return _of_input(is_lenient, start.input) if isinstance(operation, Activity) else _of_start(operation, start, is_lenient)
 
 
 class Order:
@@ -64,7 +61,10 @@ class Order:
         self.repeated: set[str] = set()
 
     def compare(self, operation: Operation, event: pb.HistoryEvent) -> None:
-        recorded, asked = _recorded(operation, event), _asked(operation)
+        recorded, asked = _recorded(operation, event, False), _asked(operation, False)
+        # Leaving out the unset fields takes time, so equal bytes decide first.
+        if recorded != asked and operation.run.rules.has_lenient_digests:
+            recorded, asked = _recorded(operation, event, True), _asked(operation, True)
         if isinstance(operation, Step):
             operation.has_other_arguments = recorded not in (b"", asked)
         if recorded not in (b"", asked):
@@ -93,7 +93,7 @@ class Order:
         if self.lost:
             for operation in run.unsent.values():
                 if not (operation.is_part or isinstance(operation, Timer | CancelRequest)):
-                    self.check((_name(operation.id), _asked(operation)), operation.id)
+                    self.check((_name(operation.id), _asked(operation, run.rules.has_lenient_digests)), operation.id)
                     self.count(operation)
             if not run.allows_new_arguments:
                 self.check_repeated()

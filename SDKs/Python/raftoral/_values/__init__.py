@@ -21,6 +21,7 @@ from .rules import FORMAT_1, LENIENT, STRICT, UNKNOWN, Rules, admits, digest, re
 from .sets import canonical
 from .states import STATE_BYTE_COUNT_MAX, StateType
 from .stored.annotations import annotations, resolved, signature, unwrapped
+from .stored.defaults import forget_defaults, given_data
 from .stored.labels import labels_of
 from .stored.records import MISSING, Record, record_of
 from .stored.serializers import Serializer

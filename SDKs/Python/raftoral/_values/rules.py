@@ -18,6 +18,7 @@ from .plain import Parameters
 from .sets import HAS_FIXED_SEED, with_sorted_sets
 from .stored import columns, notes
 from .stored.annotations import annotations, unwrapped
+from .stored.defaults import shaped
 from .stored.gaps import records_in
 from .stored.hints import ANY, Hint, forget_hints, hint_of
 from .stored.notes import copy_of
@@ -168,10 +169,12 @@ class Rules(Format):
         key: str = "",
         is_own: bool = False,
         is_step: bool = False,
+        is_state: bool = False,
     ) -> Any:
         """Raises `Unfit` for a wrong value, and another `UsageError` for a wrong hint or codec.
 
         With `is_own`, the hint is the one with which the value was written, unless the code has changed.
+        Then, and in an object's own state, a class of another name has been renamed.
         """
         metadata = payload.metadata
         if not self.has_notes and NOTES_KEY in metadata and notes.exceeds_format_1(metadata[NOTES_KEY]):
@@ -199,7 +202,10 @@ class Rules(Format):
             if (noted or declared.is_json) and (value := columns.read(text, noted, declared, self.refuses_losses)) is not MISSING:
                 return value
             try:
-                value, reader = notes.read(text, noted, declared, self.refuses_losses, is_own)
+                value, reader = notes.read(text, noted, declared, self.refuses_losses, is_own, self.checks_changes and (is_own or is_state))
+                # The class of an input may be a caller's own, with laxer validators.
+                if reader.has_renamed and not (is_step or is_state) and _recorded(pins, key) is None:
+                    notes.read(text, noted, declared, self.refuses_losses)
             except Problem:
                 copy = (_recorded(pins, key) or {}).get("accepted")
                 accepted = declared.may_expire and notes.read_accepted(text, noted, declared, self.refuses_losses, copy, is_step)
@@ -209,6 +215,7 @@ class Rules(Format):
             if self.checks_changes and reader.doubts:
                 raise reader.doubts[0]
             if self.checks_changes and is_own and reader.was_exact and reader.conversion_count:
+                notes.name_conversion(text, reader, declared)
                 raise Problem(f"was stored with other types than {declared} has now; keep the former ones")
             has_copy = is_step and (reader.was_exact or "accepted" in reader.notes)
             needs_copy = bool(reader.conversion_count or reader.has_validated) and not has_copy and declared.may_expire
@@ -217,7 +224,7 @@ class Rules(Format):
                 pin = Pin(_recorded(pins, key), reader, self.checks_changes)
                 if needs_copy and pins and pin.is_first:
                     pin.accepted = copy_of(value, text, declared, self.refuses_losses)
-                self._settle(value, plain.from_json(text), declared, pin, pins, key)
+                self._settle(value, shaped(text, noted), declared, pin, pins, key)
             return value
         except ValidatorBug as problem:
             raise UsageError(f"{what} cannot be read: {problem}. Fix the validator, or let it raise ValueError") from None
@@ -234,6 +241,7 @@ class Rules(Format):
             pin.check_meanings(value)
         records = [found for found in records_in(value, data, hint) if pin.concerns(found.value)]
         pin.check_gains(records)
+        pin.follow_renames(records)
         for found in records:
             pin.check(found)
             if pins:

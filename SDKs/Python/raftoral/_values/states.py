@@ -8,9 +8,10 @@ from .._wire import schema as pb
 from .._wire.names import NOTES_KEY
 from .plain import pack, take
 from .rules import STRICT, Pins, admits
-from .stored import columns
+from .stored import columns, notes
 from .stored.alterations import Alterations
 from .stored.building import problem_of
+from .stored.defaults import set_names, shaped
 from .stored.gaps import REMEDY, retired
 from .stored.hints import hint_of
 from .stored.records import MISSING
@@ -21,7 +22,12 @@ from .stored.unknown import REPLAY_REMEDY, UnknownFields
 STATE_BYTE_COUNT_MAX = 1 << 20
 # Pydantic's errors for constraints. Other validators may depend on the clock, or on the form of their input.
 _CONSTRAINTS = "greater_than", "less_than", "multiple_of", "too_", "string_too_", "string_pattern", "decimal_max", "decimal_whole"
+_SET_KEY = "set fields"
 _ALTERATION_REMEDY = "restore the former names and types of its classes, or let a validator fill a new field from this one"
+
+
+def _set_fields(pins: Pins) -> set[str]:
+    return set() if (pin := pins.pinned(_SET_KEY)) is None else set(take(pin))
 
 
 class StateType:
@@ -50,7 +56,7 @@ class StateType:
         if noted and (value := columns.read(payload.data, noted, hint_of(self.hint), True)) is not MISSING:
             return value, None
         try:
-            value = STRICT.take(payload, self.hint, self.what, pins, key)
+            value = STRICT.take(payload, self.hint, self.what, pins, key, is_state=not self.is_remote)
         except Unfit as error:
             # A state outlives its runs, so the advice for other values would delete data.
             raise Unfit(str(error).replace(REMEDY, REPLAY_REMEDY)) from None
@@ -67,14 +73,27 @@ class StateType:
             self.refuse_alteration(payload, self.rewritten(value))
         return value, unknown if unknown.owners or unknown.lost is not None else None
 
-    def check_defaults(self, pin: pb.Payload | None) -> None:
-        """A call may also have changed a field that the stored state lacks. The pin of its first read names those."""
-        if pin is None:
+    def note_set_fields(self, value: object, first: pb.Payload, pins: Pins) -> None:
+        """Records the fields that a waiting call has set in the state `first`. Code that lacks one would lose that change."""
+        try:
+            now = notes.draft(value, hint_of(self.hint))
+        except (Problem, Unstorable):
+            # Only the final state has to be storable.
             return
+        if now.notes and (before := (first.data, first.metadata.get(NOTES_KEY, b""))) != now[:2]:
+            names = self.field_names.intersection(set_names(shaped(now.data, now.notes)))
+            names -= set(set_names(shaped(*before))) if before[1] else set()
+            if names - (recorded := _set_fields(pins)):
+                pins.pin(_SET_KEY, pack(sorted(names | recorded)).payloads[0])
+
+    @functools.cached_property
+    def field_names(self) -> set[str]:
         records = [one.record for one in hint_of(self.hint).records if one.record]
-        known = {name for record in records for name in (*record.name_of, *record.derived, *retired(record.cls))}
-        if lacking := set(take(pin).get("absent", ())) - known:
-            raise Unfit(f"the call has seen {self.what} with the field {min(lacking)!r}, which the code now lacks; {REPLAY_REMEDY}")
+        return {name for record in records for name in (*record.name_of, *record.derived, *retired(record.cls))}
+
+    def check_set_fields(self, pins: Pins) -> None:
+        if (names := _set_fields(pins)) and (lacking := names - self.field_names):
+            raise Unfit(f"the call has set the field {min(lacking)!r} of {self.what}, which the code now lacks; {REPLAY_REMEDY}")
 
     def rewritten(self, value: object) -> object:
         """What the next call would read. A value that cannot be written is left to this call, which may repair it."""

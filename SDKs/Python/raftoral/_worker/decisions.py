@@ -115,6 +115,8 @@ class Decisions:
         return b"".join(commands)
 
     def add_commands(self, run: Run, completion: Completion) -> None:
+        if run.holder and not run.is_over():
+            run.holder.note_waiting(run)
         if run.notes:
             completion.commands.extend(run.notes)
             run.notes.clear()

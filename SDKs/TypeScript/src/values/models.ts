@@ -5,6 +5,7 @@ import { ignore, Unfit, Unstorable, UsageError } from "../errors";
 import type { Schema, Validation } from "../options";
 import { NOTES_KEY } from "../wire/names";
 import type { Payload } from "../wire/schema";
+import { type Default, Defaults, defaultAt } from "./defaults";
 import { assigned, type Entries, fieldOf, isCollection, isRecord, type Path, pathText, valueAt } from "./paths";
 import { filled, type Gap, gapsOf } from "./pins";
 import { issueText, notesOf, type Rules, withNotes } from "./rules";
@@ -13,11 +14,14 @@ export interface Loaded {
   value: unknown;
   /** Where defaults and the schema have added or dropped fields. Paths begin with "value". */
   gaps: Gap[];
-  /** Without a schema, the unknown fields. They remain in the value. */
-  unknown?: UnknownFields[];
+  /** The unknown fields that are set. Without a schema, they remain in the value. */
+  unknown: UnknownFields[];
+  /** The defaults that the other unknown fields hold. */
+  unset: Default[];
 }
 
-type UnknownFields = Pick<Gap, "path" | "dropped">;
+/** `moved` has those whose value the schema has given to another field. */
+type UnknownFields = Pick<Gap, "path" | "input" | "dropped"> & { moved?: string[] };
 
 function missingPaths(value: unknown, defaults: unknown, path: Path = [], found: Path[] = []): Path[] {
   if (!isRecord(value) || !isRecord(defaults)) return found;
@@ -55,7 +59,7 @@ function unknownFields(input: unknown, defaults: unknown, declared?: Path[], pat
   const known = valueAt({ value: defaults }, path);
   if (!isRecord(input) || !isRecord(known) || !Object.keys(known).length) return [];
   const inner = Object.keys(known).flatMap((key) => unknownFields(fieldOf(input, key), defaults, declared, [...path, key]));
-  return [{ path, dropped: retiredKeys({ path, input }, defaults, declared) }, ...inner];
+  return [{ path, input, dropped: retiredKeys({ path, input }, defaults, declared) }, ...inner];
 }
 
 /** The first path at which two values differ. `mayLack` excuses a field that only one of them has. */
@@ -74,11 +78,11 @@ export function difference(one: unknown, other: unknown, mayLack: (key: string) 
   return undefined;
 }
 
+/** Unset fields follow from the data and the code, so their notes do not count. */
 export function isSame(one: Payload, other: Payload): boolean {
-  return (
-    one.data.equals(other.data) &&
-    ["encoding", NOTES_KEY].every((key) => String(one.metadata[key]) === String(other.metadata[key]))
-  );
+  const isEqual = (key: string): boolean => String(one.metadata[key]) === String(other.metadata[key]);
+  const rest = (payload: Payload): string => JSON.stringify({ ...notesOf(payload), unset: undefined });
+  return one.data.equals(other.data) && isEqual("encoding") && (isEqual(NOTES_KEY) || rest(one) === rest(other));
 }
 
 export function droppedNames({ gaps }: Loaded): string[] {
@@ -86,13 +90,10 @@ export function droppedNames({ gaps }: Loaded): string[] {
 }
 
 /** The paths of the fields that the code does not know. The items of an array share one. */
-export function unknownPaths({ gaps, unknown = gaps }: Loaded, skipsMoved = false): string[] {
-  const moved = (skipsMoved && unknown === gaps ? gaps : []).map(({ input, output, added }) => {
-    return (key: string) => added.some((name) => isDeepStrictEqual(input[key], output[name]));
-  });
-  const paths = unknown.flatMap(({ path, dropped }, index) => {
+export function unknownPaths({ unknown }: Loaded, skipsMoved = false): string[] {
+  const paths = unknown.flatMap(({ path, dropped, moved }) => {
     const shared = path.slice(1).map((step) => (typeof step === "number" ? "*" : step));
-    return dropped.filter((key) => !moved[index]?.(key)).map((key) => pathText([...shared, key]));
+    return dropped.filter((key) => !(skipsMoved && moved?.includes(key))).map((key) => pathText([...shared, key]));
   });
   return [...new Set(paths)];
 }
@@ -114,7 +115,7 @@ function objectsIn(value: unknown): Set<unknown> {
 }
 
 /** Returns what finds an unknown field whose object has been replaced without it. It may or may not belong to the new one. */
-export function watchUnknown({ value, gaps, unknown = gaps }: Loaded): ((changed: unknown) => Path | undefined) | undefined {
+export function watchUnknown({ value, unknown }: Loaded): ((changed: unknown) => Path | undefined) | undefined {
   const lists = new Map<unknown, unknown[]>();
   const owners = unknown.flatMap((gap) => (gap.dropped.length ? { ...gap, owner: valueAt({ value }, gap.path, lists) } : []));
   if (!owners.length) return undefined;
@@ -141,13 +142,14 @@ export class Model {
     private readonly rules: Rules,
     private readonly initial?: () => unknown,
     readonly schema?: Schema<unknown>,
+    private readonly constants = new Defaults((value) => this.completed(value)),
   ) {}
 
   /** The model as a run with these rules sees it. */
   under(rules: Rules): Model {
     return rules.keepsTypes === this.rules.keepsTypes
       ? this
-      : new Model(this.name, rules.withNotes(true), this.initial, this.schema);
+      : new Model(this.name, rules.withNotes(true), this.initial, this.schema, this.constants);
   }
 
   take(stored: Payload): unknown {
@@ -170,16 +172,35 @@ export class Model {
     throw new UsageError(`the schema of ${this.name} is asynchronous: move that check into a step`);
   }
 
+  private completed(value: unknown): unknown {
+    const defaults = this.defaults();
+    for (const path of missingPaths(value, defaults)) assigned(value as Entries, path, valueAt(defaults, path));
+    const result = this.validate(value);
+    return result.issues ? undefined : result.value;
+  }
+
+  /** Throws `Unstorable`. */
+  scan(value: unknown, packed = this.put(value)): ReturnType<Defaults["scan"]> {
+    return this.constants.scan(value, () => this.take(packed));
+  }
+
   /** Without a payload it makes a new state. Throws `Unfit`. */
   read(stored?: Payload): Loaded {
-    if (!stored && !this.initial) return { value: undefined, gaps: [] };
+    if (!stored && !this.initial) return { value: undefined, gaps: [], unknown: [], unset: [] };
     const defaults = this.defaults();
     const given = stored ? this.take(stored) : defaults;
     let missing = missingPaths(given, defaults);
-    const unknown = this.schema ? undefined : unknownFields(given, defaults, notesOf(stored).declared);
-    if (!missing.length && !this.schema) return { value: given, gaps: [], unknown };
+    const { declared, removed = [], unset: noted } = notesOf(stored);
+    const unset = new Set<Default>();
+    const setKeys = ({ path, input }: Pick<Gap, "path" | "input">, keys: string[]): string[] =>
+      keys.filter((key) => {
+        const held = defaultAt(noted, [...path.slice(1), key], input[key]);
+        return !(held && unset.add(held));
+      });
+    const kept = this.schema ? [] : unknownFields(given, defaults, declared);
+    const unknown: UnknownFields[] = kept.map((one) => ({ ...one, dropped: setKeys(one, one.dropped) }));
+    if (!missing.length && !this.schema) return { value: given, gaps: [], unknown, unset: [...unset] };
     if (stored && missing.length) {
-      const { removed = [] } = notesOf(stored);
       // A schema that derives a field from an older one must not find the default in its place.
       const tried = this.validate(this.take(stored));
       const isDerived = (path: Path): boolean => !tried.issues && valueAt(tried.value, path) !== undefined;
@@ -190,17 +211,25 @@ export class Model {
     if (result.issues) throw new Unfit(`${this.what} does not fit its schema: ${result.issues.map(issueText).join("; ")}`);
     // A schema may change its argument.
     const gaps = gapsOf({ value: stored ? this.take(stored) : given }, { value: result.value });
-    for (const gap of stored ? gaps : []) {
-      this.checkRename(gap, this.schema ? gap.dropped : retiredKeys(gap, defaults, notesOf(stored).declared));
+    for (const gap of gaps) {
+      const dropped = setKeys(gap, this.schema ? gap.dropped : retiredKeys(gap, defaults, declared));
+      const isMoved = (from: string, to: string): boolean =>
+        Boolean(this.schema) && isDeepStrictEqual(gap.input[from], gap.output[to]);
+      const moved = dropped.filter((from) => gap.added.some((to) => isMoved(from, to)));
+      const gained = gap.added.find((to) => !dropped.some((from) => isMoved(from, to)));
+      if (stored)
+        this.checkRename(
+          gap.path,
+          dropped.find((key) => !moved.includes(key)),
+          gained,
+        );
+      if (this.schema) unknown.push({ ...gap, dropped, moved });
     }
-    return { value: result.value, gaps, unknown };
+    return { value: result.value, gaps, unknown, unset: [...unset] };
   }
 
   /** A default in the place of a renamed field would be a wrong value. A schema may have moved the right one there. */
-  private checkRename({ path, input, output, added }: Gap, unknown: string[]): void {
-    const isMoved = (from: string, to: string): boolean => Boolean(this.schema) && isDeepStrictEqual(input[from], output[to]);
-    const lost = unknown.find((from) => !added.some((to) => isMoved(from, to)));
-    const gained = added.find((to) => !unknown.some((from) => isMoved(from, to)));
+  private checkRename(path: Path, lost?: string, gained?: string): void {
     if (lost === undefined || gained === undefined) return;
     throw new Unfit(
       `${this.what} has the unknown field ${pathText([...path.slice(1), lost])}, and lacks '${gained}', as after a rename: ` +
@@ -214,10 +243,19 @@ export class Model {
     return !isSame(this.sample, blank);
   }
 
+  private withUnset(value: unknown, former?: Payload): Payload {
+    const packed = this.put(value);
+    const { unset, set } = this.scan(value, packed);
+    const own = new Set([...unset, ...set].map(([path]) => String(path)));
+    // The unknown fields that have stayed in the value remain unset.
+    if (notesOf(former).unset?.some(([path]) => !own.has(String(path)))) unset.push(...this.read(former).unset);
+    return unset.length ? withNotes(packed, { unset }) : packed;
+  }
+
   /** Notes which fields with defaults the code has removed, so that they stay absent. A rollback keeps those of `former`. */
   pack(value: unknown, former?: Payload): Payload {
     const earlier = (notesOf(former).removed ?? []).filter((path) => valueAt(value, path) === undefined);
-    const [packed, defaults] = [this.put(value), this.defaults()];
+    const [packed, defaults] = [this.withUnset(value, former), this.defaults()];
     const paths = missingPaths(value, defaults, [], earlier);
     const declared = this.schema ? [] : declaredPaths(value, defaults);
     // Otherwise the next call would take unknown fields for entries.

@@ -1,18 +1,20 @@
 // Keeps what a schema makes of a value the same in each replay, where the data does not determine it.
 //
 // The first read records a pin: the defaults that the schema has drawn, and the keys that it has dropped. A replay takes those
-// defaults. If it drops a further key, that field may have been renamed.
+// defaults. If it drops a further key that was set, that field may have been renamed.
 
-import { isDeepStrictEqual, types } from "node:util";
-import { type Form, parse, type Serializer } from "./forms";
+import { isDeepStrictEqual } from "node:util";
+import { type Default, defaultAt, hasTime, type Written, written } from "./defaults";
+import { parse, type Serializer } from "./forms";
 import { assigned, type Entries, isCollection, isRecord, type Path, pathText, valueAt } from "./paths";
-import { Writer } from "./writer";
 
 export interface Pin {
   ignored: string[];
   absent: string[];
   /** By path. `null` stands for a default that cannot be stored. */
-  defaults: Record<string, [text: string, forms: Form[]] | null>;
+  defaults: Record<string, Written | null>;
+  /** The defaults that the data itself has held. */
+  unset?: Default[];
 }
 
 /** An object whose keys the schema has changed. */
@@ -36,25 +38,6 @@ export function gapsOf(input: unknown, output: unknown, path: Path = [], gaps: G
     for (const key of Object.keys(input)) gapsOf(input[key], output[key], [...path, key], gaps);
   }
   return gaps;
-}
-
-/** A clock can give the same value twice. */
-function hasTime(value: unknown): boolean {
-  if (isCollection(value)) return hasTime([...value]);
-  if (isRecord(value) || Array.isArray(value)) return Object.values(value).some(hasTime);
-  return (
-    types.isDate(value) || (typeof value === "number" ? value > 1e9 : typeof value === "string" && /^\d{4}-\d\d/.test(value))
-  );
-}
-
-function written(value: unknown, serializers?: readonly Serializer[]): Pin["defaults"][string] {
-  try {
-    const writer = new Writer(serializers);
-    const text = writer.write(value);
-    return isDeepStrictEqual(parse(text, writer.forms, serializers), value) ? [text, writer.forms] : null;
-  } catch {
-    return null;
-  }
 }
 
 /** The items of an array share this key, so that a pin does not grow with it. */
@@ -122,7 +105,10 @@ export class Pinning {
     let box = given;
     this.checkGains(pin);
     for (const gap of this.gaps) {
-      for (const key of gap.dropped) if (!ignored.has(key)) this.checkLost(gap, key, pin.absent);
+      for (const key of gap.dropped) {
+        if (!ignored.has(key) && !defaultAt(pin.unset, [...gap.path.slice(1), key], gap.input[key]))
+          this.checkLost(gap, key, pin.absent);
+      }
       for (const key of gap.added) {
         const path = [...gap.path, key];
         const stored = pin.defaults[JSON.stringify(path) in pin.defaults ? JSON.stringify(path) : sharedKey(path)];

@@ -1,12 +1,13 @@
 // How a run or a client writes and reads the user's values. `what` names a value in messages.
 
 import { isDeepStrictEqual, types } from "node:util";
-import { TooDeep, Unfit, Unloadable, Unstorable, UsageError } from "../errors";
+import { ignore, TooDeep, Unfit, Unloadable, Unstorable, UsageError } from "../errors";
 import type { Schema, Validation } from "../options";
 import { Format, NEWEST_FORMAT } from "../wire/formats";
 import { NOTES_KEY, SEALED_NOTES_KEY } from "../wire/names";
 import type { Payload, Payloads } from "../wire/schema";
 import { BINARY, bytesOf, CODEC_REMEDY, encodingOf, JSON_PLAIN, pack, put, take } from "../wire/values";
+import { type Default, Defaults } from "./defaults";
 import { type Form, ownBuffer, type Place, parse, type Serializer } from "./forms";
 import { type Path, pathText } from "./paths";
 import { gapsOf, type Pin, Pinning } from "./pins";
@@ -35,6 +36,8 @@ export interface Notes {
   removed?: Path[];
   /** The fields that had defaults, in those parts of a state without a schema that also have others. */
   declared?: Path[];
+  /** The constant defaults that fields of a state hold. */
+  unset?: Default[];
 }
 
 export function notesOf(payload?: Payload): Notes {
@@ -84,6 +87,17 @@ export function comparable(payload: Payload): unknown {
 export function issueText({ message, path }: { message: string; path?: readonly unknown[] }): string {
   const keys = path?.map((step) => (step as { key?: unknown })?.key ?? step);
   return keys?.length ? `${pathText(keys.map((key) => (typeof key === "number" ? key : String(key))))}: ${message}` : message;
+}
+
+const DEFAULTS = new WeakMap<Schema<unknown>, Defaults>();
+
+function defaultsOf(schema: Schema<unknown>): Defaults {
+  const convert = (value: unknown): unknown => {
+    const result = schema["~standard"].validate(value);
+    return "then" in result ? void result.then(ignore, ignore) : result.issues ? undefined : result.value;
+  };
+  if (!DEFAULTS.has(schema)) DEFAULTS.set(schema, new Defaults(convert));
+  return DEFAULTS.get(schema) as Defaults;
 }
 
 export class Rules extends Format {
@@ -168,15 +182,26 @@ export class Rules extends Format {
     const box = { value: result.value };
     const gaps = this.hasNotes && pins ? gapsOf({ value }, box) : [];
     const pinned = pins?.pinned(key);
-    if (!pins || !(gaps.length || pinned)) return result.value;
+    const isFirst = pins && !pinned && !pins.isReplaying;
+    const unset = isFirst && this.keepsTypes && validation === result ? this.unsetIn(value, schema) : [];
+    if (!pins || !(gaps.length || pinned || unset.length)) return result.value;
     const isRepeated = validation === result && gaps.some((gap) => gap.added.length);
     const second = isRepeated ? (schema["~standard"].validate(value) as Validation<T>) : undefined;
     const pinning = new Pinning(gaps, second, refuse, this.keepsTypes ? this.serializers : undefined);
-    if (pinned || pins.isReplaying) {
+    if (!isFirst) {
       return pinning.apply(pinned ? (take(pinned) as Pin) : { ignored: [], absent: [], defaults: {} }, box).value as T;
     }
-    pins.pin(key, put(pinning.record(this.checksChanges)));
+    pins.pin(key, put({ ...pinning.record(this.checksChanges), unset: unset.length ? unset : undefined }));
     return result.value;
+  }
+
+  private unsetIn(value: unknown, schema: Schema<unknown>): Default[] {
+    try {
+      return defaultsOf(schema).scan(value, () => this.take(this.put(value, "a value"))).unset;
+    } catch {
+      // The schema has changed its argument into what cannot be stored.
+      return [];
+    }
   }
 }
 

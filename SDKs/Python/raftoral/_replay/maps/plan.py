@@ -4,12 +4,13 @@ import dataclasses
 import hashlib
 import itertools
 import math
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from ... import _values as values
 from ..._errors import Mismatch
 from ..._values import LENIENT, canonical, key_attribute
+from ..._wire import schema as pb
 from ..._wire.messages import duration
 from ..calls import child_key
 from ..definitions import Definition
@@ -83,9 +84,14 @@ def plan_map(run: Run, function: object, items: Iterable[object], limit: int) ->
     # A reset can change a run's format, but must not change its keys.
     rules = run.rules if run.rules.has_notes else LENIENT
     occurrences, whole = run.maps.occurrences, hashlib.sha256()
+    payloads = []
     for index, item in enumerate(listed):
         sent = run.convert(function._parameters.split, (item,), {}, not run.rules.omits_defaults)
         packed = run.stored(rules.pack_arguments, function._parameters, *sent, what=f"the item of {name}#{index}")
+        payloads.append(packed.payloads[0])
+        if not run.rules.has_lenient_digests:
+            # The sizes decide where batches begin, so they stay those of the run's release.
+            values.forget_defaults(packed.payloads[0])
         if (data := canonical(stored := packed.payloads[0].data, item)) is None:
             run.refuse(
                 f"item {index} of {map_id} holds a set that is not stored as exactly one list of its members, "
@@ -100,15 +106,23 @@ def plan_map(run: Run, function: object, items: Iterable[object], limit: int) ->
         entry = Start(input=packed, control=control, search_attributes=attributes)
         plan.entries.append(entry.SerializeToString())
         plan.byte_counts.append(packed.ByteSize())
-    plan.record = _record(run, map_id, len(listed), whole.hexdigest(), limit)
+    plan.record = _record(run, map_id, len(listed), whole.hexdigest(), limit, lambda: _given_digest(payloads, listed))
     return plan
 
 
-def _record(run: Run, map_id: str, count: int, digest: str, limit: int) -> dict[str, Any]:
+def _given_digest(payloads: list[pb.Payload], items: list[object]) -> str:
+    """It stays if a deploy adds or removes a field that nothing has set."""
+    whole = hashlib.sha256()
+    for payload, item in zip(payloads, items, strict=True):
+        whole.update(item_digest("", canonical(values.given_data(payload), item) or payload.data))
+    return whole.hexdigest()
+
+
+def _record(run: Run, map_id: str, count: int, digest: str, limit: int, given: Callable[[], str]) -> dict[str, Any]:
     """The limit and the sizes decide where batches begin, so a map keeps those with which it began."""
     if (pinned := run.pinned(map_id)) is not None:
         record: dict[str, Any] = values.take(pinned)
-        if record["digest"] != digest:
+        if record["digest"] != digest and record.get("given") != given():
             message = (
                 f"[TMPRL1100] Event {run.pin_event_ids[map_id]} records {map_id} with {record['count']} items, but the function "
                 f"now gives it {count} that differ in a value or in their order. Restore the former code, or guard the change "
@@ -122,7 +136,7 @@ def _record(run: Run, map_id: str, count: int, digest: str, limit: int) -> dict[
     size_max = min(limits.history_events // _EVENTS_OF_ITEM, limits.history_bytes // HISTORY_BYTES_OF_ITEM)
     size = min(max(BATCH_ITEM_COUNT_MIN, math.ceil(count / _BATCH_COUNT)), max(size_max, 1))
     record = {
-        "count": count, "digest": digest, "limit": limit, "size": size,
+        "count": count, "digest": digest, "given": given(), "limit": limit, "size": size,
         "bundleBytes": min(BUNDLE_BYTE_COUNT_MAX, limits.payload_bytes // 4, limits.history_bytes // 16),
         "resultBytes": min(RESULT_BYTE_COUNT_MAX, limits.history_bytes // 12),
     }  # fmt: skip

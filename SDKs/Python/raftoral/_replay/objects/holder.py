@@ -103,7 +103,7 @@ class Holder:
             self.renew(run)
         else:
             self.state, self.unknown = self.type.read(self.stored, run, "state")
-            self.type.check_defaults(run.pinned("state"))
+        self.type.check_set_fields(run)
         return begin_body(run, STRICT, context, pb.Payloads(payloads=packed.payloads[1:]))
 
     def renew(self, run: RunState) -> None:
@@ -116,6 +116,10 @@ class Holder:
     def clear(self, run: RunState) -> None:
         self.cleared += ((self.state, _fingerprint(self.state)),)
         self.renew(run)
+
+    def note_waiting(self, run: RunState) -> None:
+        if (first := self.stored if self.fresh is None else self.fresh) is not None:
+            self.type.note_set_fields(self.state, first, run)
 
     def note_reader(self, body: object, arguments: list[object]) -> None:
         if type(body) is not FunctionType or body.__closure__:

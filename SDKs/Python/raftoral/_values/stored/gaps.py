@@ -7,6 +7,7 @@ from datetime import date, time
 from typing import Any, NamedTuple
 
 from .building import validated
+from .defaults import is_unset
 from .hints import ANY, Hint, hint_of
 from .records import MISSING, Record, record_of
 from .shapes import ATOMS, Problem
@@ -34,6 +35,11 @@ class Found(NamedTuple):
     @property
     def ignored(self) -> list[str]:
         return [key for key in self.data if key not in self.record.name_of]
+
+    @property
+    def lost(self) -> list[str]:
+        """The ignored keys that matter. A property may give another value than the default of its former field."""
+        return [key for key in self.ignored if key not in retired(self.record.cls) and (key in self.record.derived or not is_unset(self.data, key))]
 
     def has_default(self, name: str) -> bool:
         """Whether an absent field has not been filled by a validator either."""
@@ -147,7 +153,7 @@ def dropped_in(value: Any, data: Any, concerns: Callable[[object], bool], place:
             if name := record.name_of.get(key):
                 yield from dropped_in(getattr(value, name, None), part, concerns, (*place, key))
             elif concerns(value) and key not in record.extras(value):
-                yield Dropped((*place, key), key in record.derived or key in retired(record.cls))
+                yield Dropped((*place, key), key in record.derived or key in retired(record.cls) or is_unset(data, key))
     elif isinstance(value, dict) and isinstance(data, dict):
         # A TypedDict drops and orders keys, and other mappings may convert them.
         has_same_keys = value.keys() <= data.keys()
@@ -161,6 +167,6 @@ def dropped_in(value: Any, data: Any, concerns: Callable[[object], bool], place:
     elif isinstance(value, set | frozenset) and any(map(concerns, value)):
         # No order pairs the items with their data, so only their own keys are compared.
         records = list(filter(None, map(record_of, set(map(type, value)))))
-        for key in [key for part in data if records and isinstance(part, dict) for key in part]:
+        for row, key in [(part, key) for part in data if records and isinstance(part, dict) for key in part]:
             if not any(key in one.name_of or one.allows_extras for one in records):
-                yield Dropped((*place, key), any(key in retired(one.cls) for one in records))
+                yield Dropped((*place, key), is_unset(row, key) or any(key in retired(one.cls) for one in records))

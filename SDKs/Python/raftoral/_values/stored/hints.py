@@ -106,6 +106,11 @@ class Hint:
         return frozenset(member.cls for member in self.bare_members if member.cls)
 
     @functools.cached_property
+    def named(self) -> list["Hint"]:
+        """The members that are records, named tuples or enums."""
+        return [one for one in self.bare_members if one.record or one.is_named_tuple or one.cls and issubclass(one.cls, Enum)]
+
+    @functools.cached_property
     def atoms(self) -> frozenset[type]:
         """The scalars of JSON that fit without a check."""
         return frozenset(member.cls for member in self.members) & (JSON_TYPES - {list, dict})

@@ -4,7 +4,7 @@
 in its data that only Python has. TypeScript lists its times under `dates`.
 The other keys are Python's: `shapes` and `root`;
 `hint`, if the writer had one, is "exact" or "converts"; `rivals` and `loose` are described in `Hint` and `Reader`;
-`derived` names the properties of its classes; `accepted` is a copy of what the hint has converted it to.
+`derived` names the properties of its classes; `defaults` has their `noted_defaults`; `accepted` is a copy of what the hint has converted it to.
 """
 
 import contextlib
@@ -18,9 +18,10 @@ from ..plain import from_json, to_json
 from . import columns
 from .building import problem_of
 from .comparison import compare
+from .defaults import noted_defaults
 from .hints import ANY, Hint
-from .reader import Reader
-from .records import CACHED_TYPE_COUNT_MAX, MISSING, record_of
+from .reader import ExactReader, Reader
+from .records import CACHED_TYPE_COUNT_MAX, MISSING, lineage, record_of
 from .shapes import BINARY, ENCODINGS, PLAIN, Foreign, Problem, Shape, is_plain
 from .writer import Typed, Writer
 
@@ -67,7 +68,10 @@ def _notes(table: list[Shape], root: int, forms: list[Any], classes: tuple[type,
         notes["hint"] = "converts"
         if hint.rivals:
             notes["rivals"] = hint.rivals
-    derived = {name for record in map(record_of, classes) if record for name in record.derived.values()}
+    records = list(filter(None, map(record_of, classes)))
+    if defaults := {lineage(record.cls)[0]: found for record in records if (found := noted_defaults(record))}:
+        notes["defaults"] = dict(sorted(defaults.items()))
+    derived = {name for record in records for name in record.derived.values()}
     if derived := derived.union(hint.derived if hint else ()):
         notes["derived"] = sorted(derived)
     return notes
@@ -118,6 +122,14 @@ def write(value: object, hint: Hint | None, is_strict: bool, sorts_sets: bool = 
             loss = write(value, hint, is_strict).loss
         return Stored(text, to_json(attempt), loss)
     return Stored(text, to_json(notes), loss)
+
+
+def draft(value: object, hint: Hint) -> Stored:
+    """What would be written, without a check, and without consuming an iterator."""
+    if short := write_short(value, hint, True):
+        return short
+    data, root = (writer := Writer(may_consume=False)).split(value)
+    return Stored(to_json(data), to_json(_notes(list(writer.table), root, [], tuple(writer.classes.values()), hint)))
 
 
 def _needs_no_notes(text: bytes, hint: Hint) -> bool:
@@ -221,7 +233,13 @@ def read_accepted(text: bytes, noted: bytes, hint: Hint, is_strict: bool, pinned
     return reader.conversion(restored[0], PLAIN), reader
 
 
-def read(text: bytes, noted: bytes, hint: Hint, is_strict: bool, is_own: bool = False) -> tuple[Any, Reader]:
+def name_conversion(text: bytes, reader: Reader, hint: Hint) -> None:
+    """Raises the `Problem` of the first part that this reader has converted."""
+    (exact := ExactReader(reader.notes, reader.is_strict)).takes_renames = reader.takes_renames
+    _read(exact, from_json(text), reader.notes.get("root", PLAIN), hint)
+
+
+def read(text: bytes, noted: bytes, hint: Hint, is_strict: bool, is_own: bool = False, takes_renames: bool = False) -> tuple[Any, Reader]:
     if not noted and not hint.is_any and hint.reads_json:
         reader = Reader({}, is_strict)
         try:
@@ -230,9 +248,10 @@ def read(text: bytes, noted: bytes, hint: Hint, is_strict: bool, is_own: bool = 
             raise problem_of(error, hint) from None
     try:
         data, notes = from_json(text), from_json(noted) if noted else {}
+        takes_renames &= notes.get("hint") == "exact"
         if not is_own:
             notes.pop("hint", None)
-        reader = Reader(notes, is_strict)
+        (reader := Reader(notes, is_strict)).takes_renames = takes_renames
     except Exception as error:
         raise _malformed(error) from error
     return _read(reader, data, notes.get("root", PLAIN), hint), reader

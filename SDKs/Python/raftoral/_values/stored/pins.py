@@ -11,7 +11,7 @@ import json
 from collections import Counter
 from typing import Any
 
-from .gaps import REMEDY, Found, dropped_in, retired
+from .gaps import REMEDY, Found, dropped_in
 from .hints import ANY
 from .labels import meanings
 from .reader import Reader
@@ -71,6 +71,16 @@ class Pin:
         if taken and (filled := self.absent.difference(*(found.absent for found in records))):
             self.doubt(Problem(f"now takes {min(taken)!r}, where the run saw the default of {min(filled)!r}; keep that field"))
 
+    def follow_renames(self, records: list[Found]) -> None:
+        """Shared defaults stand under the name of their class. Those of a class that is gone pass to one that has none."""
+        classes = {found.record.cls.__name__ for found in records}
+        former = {key.rpartition(".")[0] for key in self.defaults if not key.startswith("[")}
+        for new in classes - former:
+            names = {name for found in records if found.record.cls.__name__ == new for name in found.absent}
+            for name in names:
+                if len(keys := {f"{old}.{name}" for old in former - classes} & self.defaults.keys()) == 1:
+                    self.defaults[f"{new}.{name}"] = self.defaults[keys.pop()]
+
     def check_meanings(self, value: object) -> None:
         for place, name in meanings(value, self.reader.identified):
             if (former := self.meanings.setdefault(place, name)) != name:
@@ -94,7 +104,7 @@ class Pin:
         is_own = is_identified and (self.reader.is_declared or self.reader.incomplete.get(id(found.value), False))
         if self.is_first and not is_own:
             self.ignored.update(found.ignored)
-        lost = [key for key in found.ignored if key not in self.ignored and key not in retired(found.record.cls)]
+        lost = [key for key in found.lost if key not in self.ignored]
         self.check_properties(found, lost)
         for name in found.absent if lost else ():
             if found.has_default(name) and name not in found.record.excluded and (self.is_first or name not in self.absent):

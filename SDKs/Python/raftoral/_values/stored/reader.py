@@ -57,6 +57,8 @@ class Reader:
         # The instances did not pass their own validation when they were written.
         self.is_loose = "loose" in notes
         self.is_strict = is_strict
+        # The only class of a hint is the stored one, whatever its name.
+        self.takes_renames = self.has_renamed = False
         # A writer that does not know the reader's hint checks with the value's own classes.
         self.classes = classes
         # Within a model, constraints have been checked.
@@ -233,17 +235,26 @@ class Reader:
         for name in names:
             moved, is_same = namesakes(hint, name)
             if moved:
-                try:
-                    value = self.of_class(data, shape, moved, is_same or self.is_declared)
-                except Problem as problem:
-                    problem.forbids_guess |= len(hint.classes - {type(None)}) > 1
-                    raise
-                if isinstance(value, Enum) and type(value) not in hint.classes and value not in hint.literals:
-                    raise Problem(f"is not one of {hint}")
+                value = self.instance_of(data, shape, hint, moved, is_same or self.is_declared)
                 return value if name == names[0] else self.conversion(value, index)
+        if self.takes_renames and not hint.admits_any and _short(names[0]) not in self.rivals:
+            members = hint.named or [hint_of(type(option)) for option in hint.literals if isinstance(option, Enum)]
+            if len({member.cls for member in members}) == 1:
+                self.has_renamed = True
+                return self.instance_of(data, shape, hint, members, True)
         if not hint.admits_any:
             self.converted[names[0]] = hint
         return self.conversion(self.stranger(data, shape, hint, _short(names[0])), index)
+
+    def instance_of(self, data: Any, shape: Shape, hint: Hint, members: list[Hint], is_same: bool) -> Any:
+        try:
+            value = self.of_class(data, shape, members, is_same)
+        except Problem as problem:
+            problem.forbids_guess |= len(hint.classes - {type(None)}) > 1
+            raise
+        if isinstance(value, Enum) and type(value) not in hint.classes and value not in hint.literals:
+            raise Problem(f"is not one of {hint}")
+        return value
 
     def serialized(self, data: Any, hint: Hint, name: str, index: int, class_index: int = PLAIN) -> Any:
         """A member of a family comes only from the hint, because `load` could read its data as another member."""
@@ -265,11 +276,11 @@ class Reader:
         return self.conversion(dumped, class_index)
 
     def stranger(self, data: Any, shape: Shape, hint: Hint, name: str) -> Any:
-        """Reads an instance of a class that the hint does not name, such as a caller's own, or one that has been renamed."""
+        """Reads an instance of a class that the hint does not name, such as a caller's own."""
         rivals = self.rivals if name in self.rivals else ()
         readings = []
         problem: Problem = OtherClass(f"was stored as {name}, which {hint} does not name")
-        named = [one for one in hint.bare_members if one.record or one.is_named_tuple or one.cls and issubclass(one.cls, Enum)]
+        named = hint.named
         for member in [] if hint.admits_any else named:
             if _short(lineage(member.cls)[0]) not in rivals:
                 try:
@@ -291,6 +302,8 @@ class Reader:
             raise problem
         if shape[0] == "record":
             return self.container(data, shape[1], ("dict", shape[2], [PLAIN]), hint)
+        if options := [one for one in hint.literals if isinstance(one, Enum) and (one.value, [one.name]) == (data, list(shape[3:]))]:
+            return options[0]
         return self.read(data, shape[2][0] if shape[0] == "root" else shape[2], hint)
 
     def of_class(self, data: Any, shape: Shape, members: list[Hint], is_same: bool) -> Any:
@@ -436,3 +449,21 @@ class Reader:
             entries.loose[name] = value
             # The field's validator may convert in another way than its type does.
             entries.open[name] = data if not index and owner.reads_json else value
+
+
+class ExactReader(Reader):
+    """Refuses the first part that needs a conversion, and names its stored type."""
+
+    def read(self, data: Any, index: int, hint: Hint) -> Any:
+        count = self.conversion_count
+        try:
+            value = super().read(data, index, hint)
+            if count == self.conversion_count:
+                return value
+        except Problem as problem:
+            if problem.forbids_guess:
+                raise
+        kind, *details = self.table[index]
+        kind = kind if index else type(data).__name__
+        former = _short(self.table[details[0]][1]) if kind in ("record", "root", "object") else kind
+        raise OtherClass(f"was stored as {former}, and would now be converted to {hint}; keep the former type")

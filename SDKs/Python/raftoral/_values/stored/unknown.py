@@ -1,4 +1,4 @@
-"""Keeps the stored fields that the classes of this release lack, so that a state survives a rollback.
+"""Keeps the fields that are set, and that the classes of this release lack, so that a state survives a rollback.
 
 A comparison of the stored value with its unchanged round trip finds the losses within sets and behind custom serializers.
 """
@@ -9,10 +9,11 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from ..plain import from_json, to_json
+from .defaults import is_unset, shaped
 from .gaps import Found, Path, records_in, retired
 from .hints import Hint
 from .records import Record
-from .shapes import LINKS, PLAIN, Problem, spread
+from .shapes import PLAIN, Problem, spread
 from .writer import Writer, Written
 
 _RETIRING = "__retired_fields__ deletes the field from all keys"
@@ -38,7 +39,8 @@ def _places(data: Any, hint: Hint, path: Path) -> Iterator[Path]:
         records = [one.record for one in hint.records if one.record]
         likely = max(records, key=lambda one: (len(data.keys() & one.name_of.keys()), -len(one.fields)))
         excused = retired(likely.cls).union(likely.derived)
-        for name, part in {likely.name_of.get(key) or key: part for key, part in data.items() if key not in excused}.items():
+        kept = [key for key in data if key not in excused and not is_unset(data, key)]
+        for name, part in {likely.name_of.get(key) or key: data[key] for key in kept}.items():
             yield (*path, name)
             yield from _places(part, hint, (*path, name))
 
@@ -61,7 +63,7 @@ def losses(stored: Any, again: Any, hint: Hint, located: dict[int, Found], path:
         for key, part in stored.items():
             if (name := record.name_of.get(key, key)) in named:
                 yield from losses(part, named[name], found.member.fields.get(name, hint), located, (*path, key))
-            elif not (is_migrated or name in record.fields or key in record.derived or key in retired(record.cls)):
+            elif key in found.lost and not (is_migrated or key in record.derived):
                 yield (*path, key)
     elif isinstance(stored, dict) and isinstance(again, dict) and stored.keys() <= again.keys():
         for key, part in stored.items():
@@ -77,9 +79,7 @@ def losses(stored: Any, again: Any, hint: Hint, located: dict[int, Found], path:
 
 def _unknown_keys(found: Found) -> list[str]:
     record = found.record
-    if not (ignored := found.ignored) or record.allows_extras:
-        return []
-    keys = [key for key in ignored if key not in record.derived and key not in retired(record.cls)]
+    keys = [] if record.allows_extras else [key for key in found.lost if key not in record.derived]
     absent = [name for name in found.absent if name not in record.excluded]
     if keys and absent and all(map(found.has_default, absent)):
         remedy = f"if the field was renamed, give it validation_alias={keys[0]!r}; {_LOSS_REMEDY}"
@@ -98,12 +98,10 @@ class UnknownFields:
 
     def __init__(self, value: object, text: bytes, noted: bytes, hint: Hint) -> None:
         """Raises `Problem` for a field that seems renamed."""
-        self.data = from_json(text)
+        self.data = shaped(text, noted)
         self.loaded = {id(one.value): one for one in records_in(value, self.data, hint)}
         self.owners = {key: _Owner(one, keys) for key, one in self.loaded.items() if (keys := _unknown_keys(one))}
         self.notes: dict[str, Any] = from_json(noted) if noted and self.owners else {}
-        # By the id of a stored mapping.
-        self.positions: dict[int, dict[str, int]] = {}
         self.text, self.noted = text, noted
         self.unchanged = text
         # A value that cannot be written as it is may still be read, or repaired by its call.
@@ -112,23 +110,6 @@ class UnknownFields:
         located = {id(one.data): one for one in self.loaded.values()}
         # The path of something that no write can keep.
         self.lost = None if self.unchanged == text else next(losses(self.data, from_json(self.unchanged), hint, located), None)
-
-    def shape_at(self, *path: Any) -> int:
-        data, index = self.data, int(self.notes.get("root", PLAIN))
-        for step in path:
-            while index and (shape := self.notes["shapes"][index])[0] in ("inexact", "normalized", "object"):
-                index = shape[2 if shape[0] == "object" else 1]
-            if not index or shape[0] not in LINKS or shape[0] == "serialized":
-                return PLAIN
-            if shape[0] == "root":
-                index = shape[2][0]
-                continue
-            parts = shape[2 if shape[0] == "record" else 1]
-            if isinstance(data, dict) and id(data) not in self.positions:
-                self.positions[id(data)] = {key: position for position, key in enumerate(data)}
-            index = parts[0 if len(parts) == 1 else self.positions[id(data)][step] if isinstance(data, dict) else step]
-            data = data[step]
-        return index
 
     def added_to(self, value: object, noted: bytes) -> tuple[bytes, bytes]:
         """The data and the notes of the changed value. `noted` has its notes without these fields."""
@@ -158,7 +139,8 @@ class _Keeper(Writer):
         if not owner or (shape := list(self.table)[index])[0] != "record":
             return data, index
         found, keys = owner
-        shapes = (*spread(shape[2], len(data)), *(self.adopt(self.fields.notes.get("shapes", ()), self.fields.shape_at(*found.path, key)) for key in keys))
+        table, stored = self.fields.notes.get("shapes", ()), getattr(found.data, "shapes", {})
+        shapes = (*spread(shape[2], len(data)), *(self.adopt(table, stored.get(key, PLAIN)) for key in keys))
         depth = len(found.path)
         for path, *kind in self.fields.notes.get("forms", ()):
             if len(path) > depth and path[depth] in keys and tuple(path[:depth]) == found.path:

@@ -1,7 +1,7 @@
 // The app of python_checked.py, which serves, or checks a change of its code, by the options in its argument.
 
 const { appendFileSync } = require("node:fs");
-const { App } = require("raftoral");
+const { App, signal } = require("raftoral");
 const { replay } = require("raftoral/testing");
 const { sealing } = require("./sealing");
 
@@ -24,7 +24,9 @@ app.function(change === "function" ? "other" : "order", async (ctx, size) => {
   const text = change === "text" ? "Thank you" : "Thanks";
   if (change !== "step") await ctx.step("mail", () => mail(text, size), { attempts: change === "safe" ? 5 : 3 });
   if (change === "bug") throw new TypeError("typo");
-  await ctx.receive("packed", { timeout: change === "safe" ? "2h" : "1h" });
+  await ctx.receive(change === "signal" ? signal("packed", schemaOf(Number.isInteger)) : "packed", {
+    timeout: change === "safe" ? "2h" : "1h",
+  });
   await ctx.step("mail", () => mail("Shipped", 0));
 });
 

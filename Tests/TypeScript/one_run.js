@@ -41,7 +41,7 @@ class OneRun {
     this.execution = { ...EXECUTION, workflowId };
     this.events = [...events];
     const names = { workflowType: { name: "main" }, taskQueue: { name: "queue" }, originalExecutionRunId: EXECUTION.runId };
-    if (!events.length) this.add("workflowExecutionStarted", { ...names, ...start });
+    if (!events.length) this.add("workflowExecutionStarted", { ...names, workflowId, ...start });
   }
 
   /** A run that has begun with the rules of an older release. */

@@ -119,6 +119,14 @@ def test_a_worker_under_gevent_is_refused_even_if_its_app_is_not_strict(site):
     assert "UsageError: gevent has patched" in said
 
 
+def test_the_check_finds_a_run_whose_function_is_gone(site):
+    deployed, client = site()
+    deployed.start_server()
+    assert "nothing would stall" in deployed.run("python -m django raftoral_check notes.app")
+    client.start(callers.remote("gone", queue=write._queue))
+    assert "runs of gone: 1 would stall" in deployed.run("python -m django raftoral_check notes.app; test $? = 3")
+
+
 def test_the_command_explains_mistakes(site):
     deployed, _ = site()
     assert "notes.echo is a Function: give the dotted path" in deployed.run("! python -m django raftoral_worker notes.echo 2>&1")

@@ -4,6 +4,7 @@ import asyncio
 import dataclasses
 import json
 import sys
+from typing import Any
 
 import raftoral
 import raftoral.testing
@@ -37,7 +38,7 @@ async def order(ctx, size: int):
         await ctx.options(attempts=5 if CHANGE == "safe" else 3).step(mail, "Thank you" if CHANGE == "text" else "Thanks", size)
     if CHANGE == "bug":
         raise KeyError("typo")
-    await ctx.receive("packed", timeout=7200 if CHANGE == "safe" else 3600)
+    await ctx.receive("packed", int if CHANGE == "signal" else Any, timeout=7200 if CHANGE == "safe" else 3600)
     await ctx.step(mail, "Shipped", 0)
 
 

@@ -59,6 +59,8 @@ def test_the_check_lists_what_would_stall_by_cause_and_changes_nothing(site):
         "bug": (3, "runs of order: 3 would stall", "typo", "checked."),
         "text": (4, "runs of order: 3 would stall if a name repeats", "allow_new_arguments") if is_python else fine,
         "queue": (3, "runs of report: 1 would stall", f"the queue '{site.queue}-slow'"),
+        "method": (3, f"runs of {site.queue}: 1 would stall", "no method 'expire'"),
+        "argument": (3, f"runs of {site.queue}: 1 would stall", "expire"),
         "state": (3, f"states of {site.queue}: 2 would stall", "'ada'", "does not fit"),
     }
     for change, (code, *texts) in cases.items():
@@ -82,6 +84,16 @@ def test_the_check_leaves_out_runs_that_are_pinned_to_another_build(site):
     wait_for("the build", lambda: site.processes.run("deployment", "set-current", site.queue, "--build", "1", "--address", site.address)[0] == 0)
     start_orders(site, 0)
     assert [check(site, build=build, change="step")[0] for build in "12"] == [3, 0]
+
+
+def test_the_check_tells_whether_a_deploy_ends_a_stall(site):
+    site.worker(change="signal")
+    [run] = start_orders(site, 0)
+    run.signal("packed", "now")
+    site.stall(run)
+    code, said = check(site, change="signal")
+    assert code == 3 and "a signal waits for code that can take it" in said, said
+    assert check(site)[0] == 0 and site.effects() == ["Thanks"]
 
 
 def test_a_report_counts_any_number_of_causes_and_keeps_few():

@@ -97,11 +97,20 @@ class _Check:
             return self.note_unread(subject, workflow_id, error)
         if not events:
             return None
-        verdict: asyncio.Future[BaseException | None] = client.channel.loop.create_future()
-        client.channel.loop.call_soon(lambda: verdict.cancelled() or verdict.set_result(self.replayer.verdict(workflow_id, events)))
-        if stall := await verdict:
+        if stall := await self.verdict(workflow_id, events):
             self.report.add(Finding.STALLS_LATER if isinstance(stall, LaterMismatch) else Finding.STALLS, subject, workflow_id, stall)
         self.run_count += 1
+
+    def verdict(self, workflow_id: str, events: list[pb.HistoryEvent]) -> asyncio.Future[BaseException | None]:
+        """The code of a run can execute only in a plain callback."""
+
+        def replay() -> None:
+            if not future.cancelled():
+                future.set_result(self.replayer.verdict(workflow_id, events))
+
+        future: asyncio.Future[BaseException | None] = self.client.channel.loop.create_future()
+        self.client.channel.loop.call_soon(replay)
+        return future
 
     async def history(self, workflow_id: str) -> list[pb.HistoryEvent]:
         """That of the id's newest run, which may have continued the listed one. It is empty if that has ended meanwhile."""

@@ -9,7 +9,7 @@ from .._errors import Mismatch, UsageError
 from .._replay.definitions import ClassDefinition, Definition
 from .._replay.events import mismatch
 from .._replay.history import OWN_ENDS, feed
-from .._replay.objects.holder import _SERVER_IDENTITY, grant_in
+from .._replay.objects.holder import SERVER_IDENTITY, grant_in
 from .._replay.operations import Step
 from .._replay.run import Run
 from .._replay.waits import check_waits
@@ -101,7 +101,7 @@ class Replayer:
 
 
 def _grant(event_id: int) -> pb.HistoryEvent:
-    signal = {"signal_name": STATE_NAME, "identity": _SERVER_IDENTITY}
+    signal = {"signal_name": STATE_NAME, "identity": SERVER_IDENTITY}
     return pb.HistoryEvent(event_id=event_id, event_type=pb.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED, workflow_execution_signaled_event_attributes=signal)
 
 

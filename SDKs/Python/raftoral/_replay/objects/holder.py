@@ -20,7 +20,7 @@ from ..inputs import WAIT_REMEDY, begin_body
 from ..object_ids import key_in, object_id
 from ..state import RunState, marker
 
-_SERVER_IDENTITY = "history-service"
+SERVER_IDENTITY = "history-service"
 # Release 0.6 has failed calls with these types.
 _REFUSALS = "UnknownMethod", "BadArguments"
 _IMMUTABLE = {type(None), bool, int, float, str, bytes, Decimal, UUID, date, datetime, timedelta}
@@ -34,7 +34,7 @@ def grant_in(events: Sequence[pb.HistoryEvent]) -> pb.HistoryEvent | None:
             break
         if kind == pb.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED:
             signal = event.workflow_execution_signaled_event_attributes
-            if (signal.signal_name, signal.identity) == (STATE_NAME, _SERVER_IDENTITY) and not signal.HasField("external_workflow_execution"):
+            if (signal.signal_name, signal.identity) == (STATE_NAME, SERVER_IDENTITY) and not signal.HasField("external_workflow_execution"):
                 found = event
     return found
 

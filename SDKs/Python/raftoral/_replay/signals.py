@@ -111,7 +111,7 @@ class Signals:
         if stuck := self.find_stuck(run):
             name, signal_id, reason = stuck
             discard = shlex.join(["raftoral", "workflow", "discard", run.workflow_id, name, "--through", str(max(signal_id, 1))])
-            run.refuse(f"a signal waits for code that can take it: deploy that, or run `{discard}`. Now {reason}")
+            run.stall(Unfit(f"a signal waits for code that can take it: deploy that, or run `{discard}`. Now {reason}"))
 
     def fire(self, run: RunState, timer: Callable[[], None]) -> None:
         """A timeout would say that no signal has come."""

@@ -269,8 +269,8 @@ def test_attrs_with_a_schema_for_pydantic_is_stored_as_that_says():
 def test_the_digest_of_a_set_of_attrs_ignores_its_order():
     tag = attrs.make_class("Tag", {"name": attrs.field(type=str)}, frozen=True, eq=False)
     tag.__hash__ = lambda self: 0
-    parameters, tags = values.Parameters(lambda *_: None), [tag("a"), tag("b")]
-    digests = {values.digest(parameters, args, {}, STRICT.pack_all(args, "it")) for args in ([set(tags)], [{tags[1], tags[0]}])}
+    tags = [tag("a"), tag("b")]
+    digests = {values.digest(args, {}, STRICT.pack_all(args, "it")) for args in ([set(tags)], [{tags[1], tags[0]}])}
     assert len(digests) == 1
 
 

@@ -164,9 +164,9 @@ function boxOf(initial, body, hasSchema = false) {
   return app;
 }
 
-test("a running call stalls under code that lacks a field which it has known", async () => {
+test("a running call stalls under code that lacks a field which is set", async () => {
   const buy = (spends) => async (ctx) => {
-    if (spends) ctx.state.credit = 0;
+    if (spends) ctx.state.credit = ctx.state.credit ? 0 : 5;
     await ctx.receive("go");
   };
   for (const hasSchema of [false, true]) {

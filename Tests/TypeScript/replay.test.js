@@ -61,8 +61,9 @@ test("a run stays as strict as it began, and an unknown flag stalls it", async (
 
 test("a stored strict run stalls at a timer of another length, and one that was not strict keeps its timers", async () => {
   const sleeps = (run, ...spans) => deployed(run, (ctx) => Promise.all(spans.map((span) => ctx.sleep(span))), { strict: false });
-  const [run, stored] = [OneRun.stored([2, 1000]), OneRun.stored([2])];
+  const [run, stored] = [new OneRun(), OneRun.stored([2])];
   for (const one of [run, stored]) await sleeps(one, "1h", "3d");
+  run.all("workflowTaskCompleted")[0].sdkMetadata.langUsedFlags = [2, 1000];
   match((await sleeps(run, "3d", "1h")).stall.message, /records sleep-1 with/);
   match((await sleeps(run, "1h", "5d", "3d")).stall.message, /records sleep-2 with/);
   equal(await sleeps(stored, "3d", "3d"), { answer: [] });

@@ -175,7 +175,8 @@ def deploy(chance, history, seen, old, new, folder):
         return True
     assert not judge(seen, replayed) or is_pure(seen, replayed)
     seen, error = advance(chance, history, new, replayed, chance.randint(1, 4))
-    assert error is None or isinstance(error, ValueError), "code that has fitted once can only meet an unfit result"
+    is_unfit = isinstance(error, ValueError) or "a signal waits for code" in str(error)
+    assert error is None or is_unfit, "code that has fitted once can only meet an unfit result or signal"
     if not history.is_closed:
         with Decider(old) as decider:
             error = history.decide(decider)

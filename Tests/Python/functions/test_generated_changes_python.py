@@ -132,12 +132,16 @@ def judge(before, after):
 
 
 def is_pure(before, after):
-    """Whether the same calls have had the same outcomes, and only go to other variables. No SDK can see that."""
+    """Whether the same calls have had the same outcomes, and only go to other variables. No SDK can see that.
 
-    def calls(seen):
-        return [(line.kind, "waited" if value == "woke early" else value) for line, value in seen.items()]
+    An ended wait may have another length. A draw that only one side has reached counts as removed or added, which is harmless.
+    """
 
-    return calls(before) == calls(after)
+    def calls(seen, skipped=()):
+        return [(line.kind, "waited" if value == "woke early" else value) for line, value in seen.items() if line not in skipped]
+
+    single = [line for line in before.keys() ^ after.keys() if line.kind in ("uuid", "random")]
+    return any(calls(before, skipped) == calls(after, skipped) for skipped in ((), single))
 
 
 def advance(chance, history, app, seen, task_count):

@@ -186,7 +186,7 @@ test("a reader drops a failed attempt, and resumes", async (t) => {
 });
 
 test("only new orders take the patch of a new build", async (t) => {
-  const { app, order, checkReplay } = example("changes");
+  const { app, order, checkDeploy, checkReplay } = example("changes");
   const former = new App("orders");
   const formerOrder = former.function("order", async (ctx, cents) => {
     await ctx.step("charge", ({ key }) => bank.charge(cents, { idempotencyKey: key }));
@@ -207,6 +207,8 @@ test("only new orders take the patch of a new build", async (t) => {
   const log = t.mock.method(console, "log", () => {});
   await checkReplay();
   equal(log.mock.calls[0].arguments, ["2 runs replay"]);
+  await checkDeploy();
+  equal(process.exitCode, 0);
 });
 
 async function checkLimit(t, placeOrder) {

@@ -22,6 +22,10 @@ async def mail_receipt(ctx: raftoral.Context, receipt: str) -> None:
     await ctx.step(send_mail, receipt)
 
 
+def check_deploy() -> None:
+    app.check(namespace="default")
+
+
 def check_replay() -> None:
     count = raftoral.testing.replay(app, "runs.jsonl")
     print(f"{count} runs replay")

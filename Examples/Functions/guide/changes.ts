@@ -18,6 +18,10 @@ export async function mailReceipt(ctx: Context, receipt: string): Promise<void> 
   await ctx.step("mail", () => sendMail(receipt));
 }
 
+export async function checkDeploy(): Promise<void> {
+  await app.check(undefined, { namespace: "default" });
+}
+
 export async function checkReplay(): Promise<void> {
   const count = await replay(app, "runs.jsonl");
   console.log(`${count} runs replay`);

@@ -250,6 +250,7 @@ async def test_only_new_orders_take_the_patch_of_a_new_build(capsys: pytest.Capt
     command("export --out runs.jsonl --query", "TaskQueue = 'orders'")
     changes.check_replay()
     assert capsys.readouterr().out == "2 runs replay\n"
+    assert (await asyncio.to_thread(pytest.raises, SystemExit, changes.check_deploy)).value.code == 0
 
     later = raftoral.App("orders")
 

@@ -97,6 +97,11 @@ final class BadDayTests: XCTestCase {
         try check(nodes: 1, ["0 function plain pausing 4000", "1000 cutOffApp 13000"])
     }
 
+    func testFunctionsWaitQuietlyForAFixAndThenEnd() throws {
+        let functions = Array(repeating: "0 function commented empty 300 empty 300", count: 3)
+        try check(nodes: 3, ["0 badDeploy 20000"] + functions)
+    }
+
     func testAnOlderWorkerGetsNoTaskOfFormat2() throws {
         try check(nodes: 1, ["0 olderWorker"] + Array(repeating: "0 function plain empty 300 empty 300", count: 3))
     }

@@ -54,6 +54,7 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
     package static let resetsKeepChildren = Rule(.messages, "a reset keeps each child")
     package static let orphansRest = Rule(.messages, "a child whose start is not recorded does no work")
     package static let sameAsOneGroup = Rule(.shards, "shards give the outcome of one group")
+    package static let stallsAreQuiet = Rule(.progress, "a stalled function keeps no worker busy")
     package static let workContinues = Rule(.progress, "work continues while its groups are up")
     package static let pollsGetTasks = Rule(.progress, "a shard that accepts a start hands out its task")
     package static let nothingIsLate = Rule(.progress, "without faults, nothing is late")

@@ -16,7 +16,7 @@ package struct TroublePart: RunPart {
         run.state.trouble.flatMap { $0.causeName == Wait.nonDeterminism ? $0.message : nil }
     }
 
-    /// A function's worker reports its first failure, and lets the next attempts time out. A single timeout may be a lost worker.
+    /// The code of a function fails. A single timeout may be a lost worker.
     var keepsCancellationOut: Bool {
         run.state.isCancelRequested && run.sdk.isOfFunction
             && run.state.trouble.map { !$0.isTimeout || $0.persists } == true
@@ -38,7 +38,19 @@ package struct TroublePart: RunPart {
         trouble.count = min(old?.count ?? task.attempt - 1, .max - 1) + 1
         trouble.sinceMilliseconds = old?.sinceMilliseconds ?? change.now
         if let build = old?.buildID, !build.isEmpty { trouble.buildID = build }
+        if !new.isTimeout, run.stall.followsFailure(change.rules) {
+            trouble.triedMilliseconds = max(1, task.startedMilliseconds)
+            trouble.retryCount = run.stall.trouble?.retryCount.saturatingSum(1) ?? 0
+        }
         run.state.trouble = trouble
+    }
+
+    /// Something has happened to a stalled run that may let its code continue.
+    func renewRetries() { run.state.trouble?.retryCount = 0 }
+
+    func endStall() {
+        renewRetries()
+        run.state.trouble?.triedMilliseconds = 0
     }
 
     func apply(_ report: ExecutionCommand.ReportTrouble, _ change: borrowing Change) -> ExecutionResult {

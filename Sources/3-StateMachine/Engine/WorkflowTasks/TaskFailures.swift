@@ -15,6 +15,12 @@ extension WorkflowTaskPart {
     ) throws(ExecutionRejection) -> ExecutionResult {
         let task = try startedTask(failure.token)
         let cause = failure.request.cause
+        // The worker leaves, and gives the task back.
+        if cause == .resetStickyTaskQueue, run.stall.followsFailure(change.rules) {
+            run.state.sticky = nil
+            return try takeBack(failure.token, &change)
+        }
+        let hasUpdates = hasAbortableUpdates(task)
         let isTooLarge = [.grpcMessageTooLarge, .payloadsTooLarge, .requestTooLarge].contains(cause)
         // Code that fails may succeed in the next attempt, or on the next worker.
         let mayPass = [.unspecified, .workflowWorkerUnhandledFailure, .nonDeterministicError].contains(cause)
@@ -27,12 +33,21 @@ extension WorkflowTaskPart {
         {
             return run.terminate(.init(reason: "GrpcMessageTooLarge", identity: ExecutionMachine.identity), &change)
         }
+        var isNews = false
         if change.rules.recordsTroubles, cause != .unhandledCommand {
             let build = failure.request.workerVersion?.buildID ?? failure.request.binaryChecksum
-            run.trouble.note(Trouble(cause, failure: failure.request.failure, buildID: build), of: task, change)
+            let trouble = Trouble(cause, failure: failure.request.failure, buildID: build)
+            isNews = run.stall.isNews(trouble)
+            run.trouble.note(trouble, of: task, change)
         }
-        fail(task, cause, failure.request.failure, identity: failure.request.identity, &change)
+        if hasUpdates || hadQueries { run.trouble.renewRetries() }
+        fail(task, cause, failure.request.failure, identity: failure.request.identity, isNews: isNews, &change)
         return .done
+    }
+
+    /// They may be what fails, so a stalled run is retried until they are gone.
+    private func hasAbortableUpdates(_ task: PendingWorkflowTask) -> Bool {
+        run.updates.delivered(with: task).contains { $0.admittedEventID == 0 }
     }
 
     /// The server cannot carry out the commands.
@@ -42,9 +57,14 @@ extension WorkflowTaskPart {
         let name = problem.cause.refusalName ?? "FeatureDisabled"
         let reason = change.rules.recordsDetails ? "\(name): \(problem.reason)" : problem.reason
         // A worker that does the same again is left to its timeout, which grows.
-        if !run.updates.abort(of: task, &change), task.attempt > 1 { throw .invalid(reason) }
-        run.trouble.note(Trouble(cause: problem.cause, message: problem.reason), of: task, change)
-        fail(task, problem.cause, Temporal.Failure.ofRefusedTask(reason).encoded(), identity: identity, &change)
+        let hadUpdates = run.updates.abort(of: task, &change)
+        if !hadUpdates, task.attempt > 1, !run.stall.followsFailure(change.rules) { throw .invalid(reason) }
+        let trouble = Trouble(cause: problem.cause, message: problem.reason)
+        let isNews = run.stall.isNews(trouble)
+        run.trouble.note(trouble, of: task, change)
+        if hadUpdates { run.trouble.renewRetries() }
+        let failure = Temporal.Failure.ofRefusedTask(reason).encoded()
+        fail(task, problem.cause, failure, identity: identity, isNews: isNews, &change)
         return .refused(.invalid(reason))
     }
 
@@ -72,15 +92,16 @@ extension WorkflowTaskPart {
     }
 
     private func spoilTask(count: Int32, _ change: borrowing Change) {
+        run.trouble.endStall()
         guard change.rules.protectsTasks, !change.injectedBugs.contains(.neverProtectsTasks) else { return }
         run.state.spoiltTaskCount = min(run.state.spoiltTaskCount + count, Self.spoiltTaskCountMax)
     }
 
     private func fail(
         _ task: PendingWorkflowTask, _ cause: Temporal.WorkflowTaskFailedCause, _ failure: [UInt8], identity: String,
-        _ change: inout Change
+        isNews: Bool = false, _ change: inout Change
     ) {
-        failAndReschedule(task, &change) { ids in
+        failAndReschedule(task, isNews: isNews, &change) { ids in
             .workflowTaskFailed(
                 scheduledEventID: ids.scheduled, startedEventID: ids.started, cause: cause, failure: failure,
                 identity: identity)
@@ -88,9 +109,12 @@ extension WorkflowTaskPart {
     }
 
     func timeOut(_ change: inout Change) {
-        guard let task = run.state.workflowTask else { return }
+        guard var task = run.state.workflowTask else { return }
         // Workers report only their first failures.
         if run.updates.countFailure(of: task, change) { _ = run.updates.abort(of: task, &change) }
+        // Only timeouts earn more time, so the attempts of the stall do not count.
+        if run.stall.isOn { task.attempt = 2 }
+        run.trouble.endStall()
         run.trouble.note(Trouble(isTimeout: true), of: task, change)
         failAndReschedule(task, &change) { ids in
             .workflowTaskTimedOut(
@@ -100,12 +124,12 @@ extension WorkflowTaskPart {
 
     /// Further attempts leave nothing in the history, so that their number has no bound.
     private func failAndReschedule(
-        _ task: PendingWorkflowTask, _ change: inout Change,
+        _ task: PendingWorkflowTask, isNews: Bool = false, _ change: inout Change,
         _ event: ((scheduled: Int64, started: Int64)) -> EventAttributes
     ) {
         // Signals are not what spoils these attempts, and one of them may be the remedy.
         if isFailing { run.state.spoiltTaskCount = 0 }
-        if task.attempt == 1 { run.append(event(storeEvents(of: task, change)), change) }
+        if task.attempt == 1 || isNews { run.append(event(storeEvents(of: task, change)), change) }
         run.state.workflowTask = nil
         run.state.firstTaskMilliseconds = 0
         // The worker with the cache may be the one that fails: the next attempt is for all, and counts as the first.
@@ -114,7 +138,10 @@ extension WorkflowTaskPart {
         } else {
             run.state.nextAttempt = task.attempt.saturatingSum(1)
         }
-        if run.flushBufferedEvents(change) { run.state.nextAttempt = 1 }
+        if run.flushBufferedEvents(change) {
+            run.state.nextAttempt = 1
+            run.trouble.renewRetries()
+        }
         schedule(&change, originalMilliseconds: task.originalScheduledMilliseconds)
     }
 
@@ -128,6 +155,7 @@ extension WorkflowTaskPart {
             run.append(.workflowTaskFailedEventAttributes(failed), change)
         }
         (run.state.workflowTask, run.state.nextAttempt) = (nil, 1)
+        run.trouble.renewRetries()
         change.effects.append(.workflowTaskWithdrawn(run.id.index))
     }
 

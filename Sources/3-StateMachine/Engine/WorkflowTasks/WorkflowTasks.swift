@@ -38,6 +38,7 @@ package struct WorkflowTaskPart: RunPart {
     func dropIfTransient() -> Bool {
         guard pending?.isTransient == true else { return false }
         (run.state.workflowTask, run.state.nextAttempt) = (nil, 1)
+        run.trouble.renewRetries()
         return true
     }
 
@@ -63,9 +64,10 @@ package struct WorkflowTaskPart: RunPart {
     }
 
     /// A worker that keeps failing has more and more time: it reports only its first failure, and lets the others time out.
+    /// The worker of a stalled function reports all.
     private func deadline(of task: PendingWorkflowTask) -> Int64 {
         var extra: Int64 = 0
-        if task.attempt >= 4 { extra = min(5_000 << Int64(min(task.attempt - 4, 10)), 600_000) }
+        if task.attempt >= 4, !run.stall.isOn { extra = min(5_000 << Int64(min(task.attempt - 4, 10)), 600_000) }
         return task.startedMilliseconds + timeout + extra
     }
 
@@ -88,7 +90,7 @@ package struct WorkflowTaskPart: RunPart {
         if run.isSwiftWorkflow { return run.swift.begin() }
         if !isEarly { run.state.firstTaskMilliseconds = 0 }
         let isSpeculative = isSpeculative || isEarly
-        let attempt = max(1, run.state.nextAttempt)
+        let attempt = run.stall.trouble.map { max(2, $0.count.saturatingSum(1)) } ?? max(1, run.state.nextAttempt)
         let queue =
             run.state.sticky?.workerTaskQueue
             ?? .normal(run.request.taskQueue.name)
@@ -96,6 +98,7 @@ package struct WorkflowTaskPart: RunPart {
             scheduledEventID: run.history.nextEventID, isTransient: attempt > 1 || isSpeculative, attempt: attempt,
             scheduledMilliseconds: change.now, originalScheduledMilliseconds: originalMilliseconds ?? change.now,
             taskQueue: queue, isSpeculative: isSpeculative)
+        if attempt > 1 { task.deferredMilliseconds = run.stall.endOfPause(change) }
         if !task.isTransient {
             task.scheduledEventID = run.append(scheduled(task), change)
         }
@@ -178,6 +181,7 @@ package struct WorkflowTaskPart: RunPart {
             return .done
         }
         run.sdk.didHandOut(to: start.sdkFormat, change.rules)
+        if change.rules.pacesStalls { run.state.workflowTask?.isAtSdk = start.sdkFormat > 0 }
         // A worker without the run in its cache gets the whole history, and the sticky queue is dropped.
         if !start.isFromStickyQueue { run.state.sticky = nil }
         return .task(handOut(identity: start.identity, requestID: start.requestID, change))
@@ -449,6 +453,6 @@ extension ExecutionState { var hasCompletedTask: Bool { previousStartedEventID >
 
 extension PendingWorkflowTask {
     package var isStarted: Bool { startedIndex > 0 }
-    /// It has met a worker of an older SDK, and is in no queue for a while.
+    /// It is in no queue for a while: it has met a worker of an older SDK, or its run has stalled and has just been tried.
     package var isDeferred: Bool { deferredMilliseconds > 0 }
 }

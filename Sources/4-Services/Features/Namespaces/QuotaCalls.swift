@@ -31,7 +31,8 @@ struct QuotaCalls {
                 hasObjects: workflows.engine.namespaces[request.namespaceName]?.hasObjects == true,
                 compensatesTimeouts: workflows.engine.rules.compensatesTimeouts,
                 delaysChildren: workflows.engine.rules.delaysChildren,
-                findsMistakes: configuration.isDevelopment || configuration.development != nil))
+                findsMistakes: configuration.isDevelopment || configuration.development != nil,
+                pacesStalls: workflows.engine.rules.pacesStalls))
     }
 
     func getUsage(_ call: any ServiceCall, _ request: GetNamespaceUsageRequest) {

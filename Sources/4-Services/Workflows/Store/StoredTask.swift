@@ -39,7 +39,17 @@ struct StoredTask: Hashable {
         case .workflow: .workflow(position.run)
         case .activity: .activity(position.run, scheduledEventID: position.scheduledEventID)
         case .admission: .admission(position.run)
+        case .stalled: .stalled(position.run)
         }
+    }
+
+    /// The workflow task of a stalled run that is not in memory. The row does not have its fairness key.
+    var unstalled: StoredTask {
+        var own = TaskPriority()
+        own.level = priority.level
+        return StoredTask(
+            queue: TaskQueueKey(queue.namespace, name: queue.name, kind: .workflow), position: position,
+            attempt: attempt, priority: own, route: route)
     }
 
     func sharesLane(with other: StoredTask) -> Bool {
@@ -174,6 +184,7 @@ struct HandOut: Sendable {
 /// - 3: a run that waits for a limit.
 /// - 5: an attempt of a Nexus operation that is due, with the id and name of its endpoint as `fairness_key`. For a
 ///   callback to a URL that has the origin, and `event` its negated number. `poll` has the path of its URL.
+/// - 6: the workflow task of a stalled function, with its last try as `due_ms`, and a hash of its cause as `fairness_key`.
 /// - 90: a callback that keeps failing, by origin.
 /// - 91: a notice for the verdict, with the `closed_ms` of its run as `due_ms`, its cause as `poll` and the type as
 ///   `pin`. `priority` is 1 for a lost callback, 2 for a run near a limit, and 3 for one terminated at a limit.
@@ -242,8 +253,26 @@ extension Execution {
         case .workflow: waitingWorkflowTask
         case .activity(_, let id): activities.element(ofEvent: id).flatMap(waitingTask)
         case .admission: waitingAdmission
+        case .stalled: stalledTask
         case .query: nil
         }
+    }
+
+    /// The store has this in place of `waitingWorkflowTask`. The causes share few enough lanes for all of them to stay in memory.
+    var stalledTask: StoredTask? {
+        guard let trouble = stall.trouble, let task = waitingWorkflowTask else { return nil }
+        var cause = StableHash()
+        cause.add(UInt64(truncatingIfNeeded: trouble.cause.rawValue))
+        for text in [state.request.workflowType.name, trouble.failureType, task.route.pin.text] { cause.add(text) }
+        var lane = TaskPriority()
+        lane.level = task.priority.level
+        lane.fairnessKey = UTF8Key(String(cause.mixed % 128))
+        return StoredTask(
+            queue: TaskQueueKey(state.namespace, name: task.queue.name, kind: .stalled),
+            position: .init(
+                dueMilliseconds: trouble.triedMilliseconds, run: id.index,
+                scheduledEventID: task.position.scheduledEventID), attempt: task.attempt, priority: lane,
+            route: task.route)
     }
 
     /// If the limit has an attribute, its value takes the place of the fairness key.
@@ -259,9 +288,10 @@ extension Execution {
 
     var taskRows: [TaskRow] {
         guard !isHeld, workflowTask.phase != .idle || !activities.isEmpty || waitsForLimit else { return [] }
-        var rows = ([waitingWorkflowTask, waitingAdmission] + activities.open.map(waitingTask)).compactMap {
-            $0.map(TaskRow.init)
-        }
+        var rows = ([stalledTask ?? waitingWorkflowTask, waitingAdmission] + activities.open.map(waitingTask))
+            .compactMap {
+                $0.map(TaskRow.init)
+            }
         func add(_ token: TaskToken, _ requestID: String, _ milliseconds: Int64) {
             let poll = RecentTasks.poll(of: requestID)
             guard token.startedIndex > 0, !poll.isEmpty else { return }

@@ -24,6 +24,8 @@ package final class Poller {
     fileprivate var expiry = Nanoseconds.max
     /// An SDK polls for workflow tasks, so the worker may have runs in a cache.
     var mayCache = false
+    /// Of a sticky poll: the queue that its worker shares with others.
+    var normalQueue = ""
     /// The poll's task has waited for it.
     var isLate = false
     /// The poll comes from a lobby, and returns there without a task.

@@ -34,7 +34,7 @@ extension TaskDispatcher {
             sdkFormat: poller.sdkFormat)
         let release = promise(task)
         let paced = existingQueue(poller.key)
-        let byteCount = paced?.pacing.begin(cached, sendsHistory: !isForActivities && !poller.isSticky) ?? 0
+        let byteCount = paced?.pacing.begin(cached, sendsHistory: !isForActivities && !poller.hasCache(of: cached)) ?? 0
         batcher.propose(offer, of: cached) { [self] error in
             paced?.pacing.end(byteCount)
             release?()
@@ -256,7 +256,7 @@ extension TaskDispatcher {
         let (queue, now) = (existingQueue(poller.key), now)
         let answer: [UInt8]?
         if poller.key.kind == .workflow {
-            var task = workflowTaskAnswer(token, hasCache: poller.isSticky)
+            var task = workflowTaskAnswer(token, hasCache: poller.hasCache(of: engine.run(token.run)))
             if poller.mayCache, task != nil, let run = engine.run(token.run),
                 staleCaches.evicts(
                     run, from: poller,
@@ -296,6 +296,11 @@ extension TaskDispatcher {
         poller.end().respond(answer)
         return true
     }
+}
+
+extension Poller {
+    /// The task of a stalled run comes through a sticky queue, too.
+    fileprivate func hasCache(of run: @autoclosure () -> Execution?) -> Bool { isSticky && run()?.stall.isOn != true }
 }
 
 extension Temporal.Command {

@@ -8,7 +8,7 @@ extension TaskDispatcher {
     private static let admissionCountMax = 256
 
     func match(_ queue: TaskQueue) {
-        var wakeAt = Nanoseconds.max
+        var wakeAt = queue.stalls.map { stalled.retry(in: queue, $0) } ?? .max
         while let entry = next(of: queue, &wakeAt) {
             if let until = choosePoller(for: entry, in: queue) {
                 wakeAt = min(wakeAt, until)

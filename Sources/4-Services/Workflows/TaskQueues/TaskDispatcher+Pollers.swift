@@ -27,9 +27,8 @@ extension TaskDispatcher {
         let (span, milliseconds) = (Nanoseconds.milliseconds(Self.workerlessMilliseconds), group.milliseconds)
         var response = GetPollersResponse(isComplete: knowsPollers, nowMilliseconds: milliseconds)
         var (nameByteCount, identityByteCount) = (0, 0)
-        let polled = Dictionary(grouping: queues.values.filter { !$0.isSticky && isPolled($0.key, within: span) }) {
-            $0.key.of(.unversioned)
-        }
+        let shared = queues.values.filter { !$0.isSticky && $0.stalls == nil && isPolled($0.key, within: span) }
+        let polled = Dictionary(grouping: shared) { $0.key.of(.unversioned) }
         for (key, versions) in polled.prefix(Self.reportedQueueCountMax) where nameByteCount < Self.reportByteCountMax {
             let identities = Dictionary(versions.flatMap { $0.identities.map { ($0.key.text, $0.value.time) } }) {
                 max($0, $1)

@@ -37,6 +37,7 @@ extension TaskDispatcher {
     }
 
     func followRouting(of names: [String], in namespace: Namespace.Number) {
+        for name in names { stalled.retryAll(of: TaskQueueKey(namespace, name: name, kind: .stalled)) }
         let names = Set(names.map(UTF8Key.init))
         let changed = queues.values.filter {
             $0.key.namespace == namespace && $0.key.kind.type != nil && !$0.isSticky
@@ -64,7 +65,7 @@ extension TaskQueueKey.Kind {
         switch self {
         case .workflow: .workflow
         case .activity: .activity
-        case .admission: nil
+        case .admission, .stalled: nil
         }
     }
 }

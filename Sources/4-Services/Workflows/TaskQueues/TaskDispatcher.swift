@@ -49,6 +49,8 @@ package final class TaskDispatcher {
     private(set) lazy var staleCaches = StaleCaches(self)
     private(set) lazy var weakTarget = WeakTarget(self)
     private(set) lazy var notices = TaskNotices(self)
+    /// The stalled tasks whose success would earn further retries.
+    var probed: [LogIndex: StoredTask] = [:]
     var rateSharing: RateSharing?
     let returns: TaskReturns
     let batcher: HandOutBatcher
@@ -73,6 +75,7 @@ package final class TaskDispatcher {
         machine.handOuts = []
     }
 
+    var stalled: StalledTasks { StalledTasks(dispatcher: self) }
     package var isLeading: Bool { term > 0 }
     package var engine: ExecutionMachine { machine.engine }
     var injectedBugs: InjectedBugs { node.configuration.injectedBugs }
@@ -96,6 +99,7 @@ package final class TaskDispatcher {
     private func stepDown() {
         for call in drop(queues.values.ordered { $0.key < $1.key }) { call.sendToLeader() }
         watched = []
+        probed = [:]
         queries.failAll()
     }
 
@@ -138,7 +142,9 @@ package final class TaskDispatcher {
         guard isLeading else { return }
         for effect in effects {
             switch effect {
-            case .workflowTaskQueued(let index): enqueue(.workflow(index))
+            case .workflowTaskQueued(let index):
+                withdraw(.stalled(index))
+                enqueue(.workflow(index))
             case .activityQueued(let index, let scheduledEventID):
                 enqueue(.activity(index, scheduledEventID: scheduledEventID))
             case .activityWithdrawn(let index, let scheduledEventID):
@@ -146,14 +152,19 @@ package final class TaskDispatcher {
             case .handedOut(_, let token):
                 // A former leader may have done it.
                 withdraw(.workflow(token.run))
+                withdraw(.stalled(token.run))
                 withdraw(.activity(token.run, scheduledEventID: token.scheduledEventID))
-            case .closed(let index), .workflowTaskWithdrawn(let index): withdraw(.workflow(index))
+            case .closed(let index), .workflowTaskWithdrawn(let index):
+                withdraw(.workflow(index))
+                withdraw(.stalled(index))
             case .admissionChanged(let index): followAdmission(of: index)
             case .queueChanged(let namespace, let kind, let name):
                 followSettings(
                     of: TaskQueueKey(namespace, name: name, kind: .init(rawValue: kind.rawValue) ?? .workflow))
             case .routingChanged(let namespace, let names): followRouting(of: names, in: namespace)
-            case .changed(let index): queries.runChanged(index)
+            case .changed(let index):
+                queries.runChanged(index)
+                if !probed.isEmpty { stalled.follow(index) }
             case .queriesAnswered(let index, let results): queries.answer(results, of: index)
             case .queriesTooLarge(let index): queries.failCarried(of: index)
             case .ownershipChanged: followOwnership()
@@ -170,6 +181,9 @@ package final class TaskDispatcher {
     /// Queues the task if it waits. Its run is in memory.
     func enqueue(_ task: QueuedTask, mayStick: Bool = true, isFirst: Bool = false) {
         guard let run = task.run.flatMap(engine.run), let stored = run.waitingTask(task) else { return }
+        if stored.queue.kind == .workflow, let waiting = run.stalledTask {
+            return stalled.place(waiting, of: run, isFirst: isFirst || !mayStick)
+        }
         enqueue(task, stored, of: run, mayStick: mayStick && stored.queue.kind == .workflow, isFirst: isFirst)
     }
 
@@ -224,13 +238,14 @@ package final class TaskDispatcher {
         let queue = TaskQueue(key, isUnread: !knowsAllQueues)
         if let other = versions(of: key).first { queue.rates = other.rates }
         queue.settings = engine.settings(of: key)
+        queue.stalls?.limits = engine.namespaces[number: key.namespace]?.runLimits
         queue.range = engine.namespaces[number: key.namespace]?.range ?? .whole
         queues[key] = queue
         return queue
     }
 
     /// - Parameter isFirst: it was the first one already, and its hand-out has failed. The caller decides when to try again.
-    private func add(_ entry: TaskQueue.Entry, to key: TaskQueueKey, isFirst: Bool) {
+    func add(_ entry: TaskQueue.Entry, to key: TaskQueueKey, isFirst: Bool) {
         let queue = queue(key)
         if let known = entries[entry.task] {
             if known.queue === queue, known.stored.sharesLane(with: entry.stored) { return }
@@ -276,11 +291,14 @@ package final class TaskDispatcher {
         }
         guard isLeading, !recentTasks.isOutdated(copy) else { return poller.end().sendToLeader() }
         if poller.isVisit, let visit = poller.call.visit, visit.isWatch {
-            return notices.watch(poller, visit, ratePerSecond: ratePerSecond)
+            notices.watch(poller, visit, ratePerSecond: ratePerSecond)
+            if poller.key.kind == .workflow { stalled.notice(poller) }
+            return
         }
         guard let queue = polls.add(poller, onCancel: { [weak weakTarget] in weakTarget?.object.pollerLeft(poller) })
         else { return }
         if poller.key.kind == .activity { queue.rates.whole.set(ratePerSecond, now: now) }
+        if poller.key.kind == .workflow { stalled.notice(poller) }
         match(queue)
     }
 

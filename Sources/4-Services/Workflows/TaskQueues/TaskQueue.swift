@@ -10,6 +10,8 @@ package struct TaskQueueKey: Hashable, Comparable {
         case workflow, activity
         /// Runs of one type that wait for a limit. No worker polls it.
         case admission = 3
+        /// The workflow tasks of stalled functions. No worker polls it, and it has no settings.
+        case stalled = 6
     }
 
     package let namespace: Namespace.Number
@@ -67,12 +69,14 @@ enum QueuedTask: Hashable {
     case activity(LogIndex, scheduledEventID: Int64)
     /// A run that waits for a limit.
     case admission(LogIndex)
+    /// A workflow task that waits for a reason to be tried again.
+    case stalled(LogIndex)
     /// A question about a run, by its number.
     case query(UInt64)
 
     var run: LogIndex? {
         switch self {
-        case .workflow(let run), .activity(let run, _), .admission(let run): run
+        case .workflow(let run), .activity(let run, _), .admission(let run), .stalled(let run): run
         case .query: nil
         }
     }
@@ -80,7 +84,7 @@ enum QueuedTask: Hashable {
     /// As `NumericIdentifier` has it.
     func _rawHashValue(seed: Int) -> Int {
         switch self {
-        case .workflow(let run), .admission(let run): run.rawValue.mixed(seed: seed)
+        case .workflow(let run), .admission(let run), .stalled(let run): run.rawValue.mixed(seed: seed)
         case .activity(let run, let eventID): (run.rawValue ^ UInt64(bitPattern: eventID) &<< 44).mixed(seed: seed)
         case .query(let number): (~number).mixed(seed: seed)
         }
@@ -150,6 +154,12 @@ package final class TaskQueue {
     var hasUntimedPolls = false
     var pacing = TaskPacing()
     var mixed = MixedWorkers()
+    /// Of a queue of stalled tasks.
+    let stalls: StallLine?
+    /// Of the sticky queue of a functions' worker: the newest format that it reads, and the cluster's time of its first poll.
+    var worker: (sdkFormat: UInt32, sinceMilliseconds: Int64)?
+    /// `StalledTasks` needs to hear of no poll before this time.
+    var noticeAt: Nanoseconds = 0
     /// When a task of this sticky queue last reported a backlog to its worker.
     var hintedAt: Nanoseconds?
     /// Matches again when the rate allows it.
@@ -163,11 +173,12 @@ package final class TaskQueue {
     /// - Parameter isUnread: the store may have tasks for it.
     package init(_ key: TaskQueueKey, isUnread: Bool = false) {
         self.key = key
+        stalls = key.kind == .stalled ? StallLine() : nil
         levels = TaskPriority.levels.map { isUnread ? PriorityLevel($0, isUnread: true) : nil }
     }
 
     /// Somebody takes its tasks.
-    var isServed: Bool { polledAt > 0 || key.kind == .admission }
+    var isServed: Bool { polledAt > 0 || key.kind.type == nil }
 
     /// A rate or a limit may keep tasks from waiting polls.
     var holdsTasksBack: Bool { rates.whole.perSecond != nil || settings?.holdsTasksBack == true }

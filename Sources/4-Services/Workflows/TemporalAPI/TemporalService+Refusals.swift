@@ -39,7 +39,9 @@ extension TemporalService {
         workflows.read(for: call) { _ in
             runs.find(.index(token.run), in: service.namespace, for: call) { run in
                 // A worker that does the same again is left to its timeout, which grows.
-                guard run.workflowTask.pending?.attempt == 1 else { return call.respond([]) }
+                guard run.workflowTask.pending?.attempt == 1 || run.stall.followsFailure(engine.rules) else {
+                    return call.respond([])
+                }
                 service.respondWorkflowTaskFailed(call, request)
             }
         }

@@ -11,6 +11,7 @@ extension TemporalService {
 
     func pollWorkflowTaskQueue(_ call: any ServiceCall, _ request: Temporal.PollWorkflowTaskQueueRequest) {
         let poller = request.poller(call, .workflow, in: namespaceNumber)
+        poller.normalQueue = request.taskQueue?.normalName ?? ""
         // SDKs name their worker or their build. A program that polls by hand would not know what to do with an eviction task.
         poller.mayCache =
             !request.workerInstanceKey.isEmpty || !request.binaryChecksum.isEmpty

@@ -17,6 +17,9 @@ extension Action {
         cluster("olderWorker", .functions, rarely: .init(counts: 0...1)) { exam, _ in
             exam.app?.worker.addOlderWorker(for: .seconds(2))
         },
+        cluster("badDeploy", .functions, rarely: .init(counts: 0...2), [.word(["8000", "20000"])]) {
+            $0.app?.worker.deployBug("bug\($1.number)", for: $1.time(0))
+        },
         cluster("cutOffApp", .absentApps, rarely: later, [.word(["13000", "4000"])]) {
             BadDay($0, $1)?.cutOffApp(for: $1.time(0))
         },

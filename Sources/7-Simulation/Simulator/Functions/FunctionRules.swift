@@ -15,7 +15,11 @@ final class FunctionRules {
     private unowned let outside: Outside
     /// Those that have begun, by run id.
     private var attempts: [String: [StepAttempt]] = [:]
+    /// By run id.
+    private var failureCounts: [String: Int] = [:]
 
+    /// Far more than the signals, workers and leaders of a plan explain.
+    private static let failureCountMax = 100
     /// A call has reached its node after this time.
     private static let travelTime = Nanoseconds.milliseconds(500)
 
@@ -71,6 +75,12 @@ final class FunctionRules {
 
     func olderWorkerGot(taskOf run: Temporal.WorkflowExecution?) {
         if let run { auditor.report(.formatsAreKept, "a worker without format 3 has a task of \(run.workflowID)") }
+    }
+
+    func didFail(taskOf run: Temporal.WorkflowExecution) {
+        failureCounts[run.runID, default: 0] += 1
+        guard failureCounts[run.runID] == Self.failureCountMax else { return }
+        auditor.report(.stallsAreQuiet, "the task of \(run.workflowID) has come \(Self.failureCountMax) times")
     }
 
     func longPollFailed(_ path: String, at address: HostPort, sentAt: Nanoseconds, _ status: GRPCStatus) {

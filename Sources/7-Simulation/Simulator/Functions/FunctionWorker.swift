@@ -16,6 +16,8 @@ final class FunctionWorker {
     /// The events of each run's last task, and what follows from its command.
     private var assumptions: [String: (events: [Temporal.HistoryEvent], history: AssumedHistory)] = [:]
 
+    private var bugEndsAt: Nanoseconds = 0
+
     /// Nobody polls it, so the tasks that no response carries take the normal queue.
     private static let stickyQueue = Temporal.TaskQueue(
         name: "app-sticky", kind: .sticky, normalName: FunctionCode.queue.name)
@@ -45,6 +47,24 @@ final class FunctionWorker {
         poll(Self.stepPoll("older"), until: outside.now + time) { [rules] task, _, _ in
             rules.olderWorkerGot(taskOf: task.workflowExecution)
         }
+    }
+
+    /// For this time, the code fails every workflow task, and a further worker has that code. Then one with the fix starts.
+    func deployBug(_ name: String, for time: Nanoseconds) {
+        let end = outside.now + time
+        bugEndsAt = max(bugEndsAt, end)
+        addWorker(name, until: end)
+        machine.loop.run { [self] in
+            await channel.sleep(time)
+            addWorker("fixed-\(name)", until: outside.now + FunctionCode.lease)
+        }
+    }
+
+    /// It gets tasks only through its sticky queue.
+    private func addWorker(_ name: String, until end: Nanoseconds) {
+        var request = Self.workflowPoll("\(name)/raftoral-3")
+        request.taskQueue = .init(name: name, kind: .sticky, normalName: FunctionCode.queue.name)
+        poll(request, until: end) { [self] task, _, _ in machine.loop.run { await self.decide(task) } }
     }
 
     func end() { machine.loop.crash(endWork: { _ in }, lastRites: channel.close) }
@@ -83,7 +103,10 @@ final class FunctionWorker {
 
     private func decide(_ task: Temporal.PollWorkflowTaskQueueResponse) async {
         guard !task.taskToken.isEmpty, let run = task.workflowExecution else { return }
-        guard let events = await events(of: task) else {
+        let hasBug = outside.now < bugEndsAt
+        if hasBug { rules.didFail(taskOf: run) }
+        let read = hasBug ? nil : await events(of: task)
+        guard let events = read else {
             let failure = Temporal.RespondWorkflowTaskFailedRequest(
                 taskToken: task.taskToken, cause: .workflowWorkerUnhandledFailure, namespace: FunctionCode.namespace)
             await channel.insist(failure) { false }

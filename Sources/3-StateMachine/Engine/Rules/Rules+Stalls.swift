@@ -1,0 +1,6 @@
+// Level 11: a fix takes effect at once.
+extension Rules {
+    /// A failed workflow task of a function waits until the leader has a reason to try it again, and a worker can give a task back.
+    /// Before: the task was queued at once, so workers left it to time out.
+    package var pacesStalls: Bool { isLevel11 }
+}

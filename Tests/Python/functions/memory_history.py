@@ -51,7 +51,7 @@ class Decider:
         self.client.channel, self.client.learn_limits = SimpleNamespace(spawn=ignore), ignore
         self.runs = Runs(self, 1)
         # No server could take the report of a failure.
-        self.runs.stalls = SimpleNamespace(takes_report=lambda *_: False)
+        self.runs.stalls.report = ignore
 
     def __enter__(self):
         return self

@@ -8,7 +8,6 @@ import raftoral
 from raftoral import _values as values
 from raftoral._values.rules import FORMAT_2_STRICT, LENIENT
 from raftoral._wire import schema as pb
-from raftoral._worker.stalls import Stalls
 
 from functions.memory_history import Decider, History, decide, payloads
 
@@ -257,7 +256,7 @@ def test_a_refused_end_is_an_error_only_if_it_is_refused_again():
 
     (app := raftoral.App("runs")).function(work)
     with Decider(app) as decider:
-        decider.send, decider.runs.stalls = refuse, Stalls()
+        decider.send = refuse
         # Each task is a second attempt, as after a lost one.
         assert [bool(History("work", "runs").decide(decider)) for _ in range(2)] == [False, True]
 

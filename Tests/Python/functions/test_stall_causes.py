@@ -1,7 +1,5 @@
 """What diagnosis names as the cause of a stall."""
 
-from raftoral._worker import stalls
-
 from functions.banks import Bank
 from functions.sites import needs_raftoral
 from support.nodes import wait_for
@@ -9,7 +7,7 @@ from support.nodes import wait_for
 pytestmark = needs_raftoral
 
 
-def test_a_worker_reports_its_failure_once_also_after_those_of_other_workers(processes, address, language):
+def test_a_worker_reports_its_failure_also_after_those_of_other_workers(processes, address, language):
     with Bank(processes, address, language) as bank:
         run = bank.start("script", [["bug"]])
         other = bank.player(run)
@@ -17,7 +15,7 @@ def test_a_worker_reports_its_failure_once_also_after_those_of_other_workers(pro
             other.call("RespondWorkflowTaskFailed", task_token=other.task({"name": bank.queue}).task_token, failure={"message": "a former cause"})
         worker = bank.worker()
         wait_for("the new cause", lambda: "a bug" in bank.command("workflow", "describe", run.id))
-        wait_for("the attempt that is left to time out", lambda: worker.err.text.count("waits for a fix") >= 2)
+        wait_for("a further attempt", lambda: worker.err.text.count("waits for a fix") >= 2)
         assert other.describe(workflow_id=run.id).pending_workflow_task.attempt < 10
 
 
@@ -31,10 +29,3 @@ def test_a_long_traceback_hides_no_failure_of_a_retried_step(processes, address)
 
         [failure] = wait_for("the first failure", failures)
         assert failure.message == "the bank is silent" and "raise TimeoutError" in failure.stack_trace
-
-
-def test_beyond_its_limit_a_worker_reports_only_first_attempts_until_it_forgets():
-    table = stalls.Stalls()
-    assert all(table.takes_report(str(number), 2, 0) for number in range(stalls.STALLED_RUN_COUNT_MAX))
-    assert [table.takes_report(run_id, attempt, 1) for run_id in ("0", "further") for attempt in (1, 2)] == [True, False] * 2
-    assert [table.takes_report(run_id, 2, stalls.STALL_MEMORY_SECONDS) for run_id in ("0", "further") * 2] == [True, True, False, False]

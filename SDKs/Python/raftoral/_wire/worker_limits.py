@@ -20,6 +20,7 @@ class WorkerLimits:
     compensates_timeouts: bool = False
     delays_children: bool = False
     finds_mistakes: bool = False
+    paces_stalls: bool = False
 
     @classmethod
     def of(cls, response: pb.GetWorkerLimitsResponse) -> Self:

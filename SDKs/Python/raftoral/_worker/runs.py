@@ -48,7 +48,7 @@ class Runs:
         self.run_class = run_class
         self.large = LargeValues(worker.client)
         self.points = Points()
-        self.stalls = Stalls()
+        self.stalls = Stalls(worker)
         self.tasks: dict[str, Decisions] = {}
         self.wakeups: dict[str, Wakeup] = {}
         self.rooms: weakref.WeakValueDictionary[str, Room] = weakref.WeakValueDictionary()
@@ -152,6 +152,11 @@ class Runs:
     def end_task(self, run_id: str) -> None:
         if following := self.tasks.pop(run_id).next:
             self.take(*following)
+
+    def give_back(self) -> None:
+        for current in self.tasks.values():
+            if isinstance(current, WorkflowTask):
+                self.stalls.give_back(current.next[0] if current.next else current.task)
 
     def close(self) -> None:
         for run_id in list(self.shortcuts):

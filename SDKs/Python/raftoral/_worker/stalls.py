@@ -1,23 +1,24 @@
-"""Decides which failures of workflow tasks the server hears of."""
+"""Tells the server of the workflow tasks that this worker does not complete."""
 
 import collections
+import contextlib
 
-# The runs whose failures a worker remembers. Of further runs, it reports only first attempts.
-STALLED_RUN_COUNT_MAX = 10_000
-# After this long, a run makes room for another one.
-STALL_MEMORY_SECONDS = 3_600
+from .._errors import CallError, Mismatch
+from .._values import new_failure
+from .._wire import schema as pb
+from .polls import Poller
+
+# The runs whose refused ends a worker remembers.
+_REFUSED_COUNT_MAX = 10_000
+# A run may have stalled at a limit that has been raised since. So a failure makes the worker ask, at most this often.
+_LIMITS_SECONDS = 1
 
 
 class Stalls:
-    """The server repeats a failed task at once, so later attempts are left to time out, which paces them.
-
-    Each worker still reports one of them an hour: diagnosis shows the last report, and a deploy may have changed the cause.
-    """
-
-    def __init__(self) -> None:
-        self.report_times: collections.OrderedDict[str, float] = collections.OrderedDict()
-        # The last runs whose ends the server has refused.
-        self.refused_ids: collections.deque[str] = collections.deque(maxlen=STALLED_RUN_COUNT_MAX)
+    def __init__(self, worker: Poller) -> None:
+        self.worker = worker
+        self.unsent_count, self.limits_at = 0, 0.0
+        self.refused_ids: collections.deque[str] = collections.deque(maxlen=_REFUSED_COUNT_MAX)
 
     def repeats_refusal(self, run_id: str, attempt: int) -> bool:
         """A server refuses the end of a run for which new events have come, and then begins with the first attempt again.
@@ -28,11 +29,32 @@ class Stalls:
             self.refused_ids.append(run_id)
         return is_repeated
 
-    def takes_report(self, run_id: str, attempt: int, now: float) -> bool:
-        times = self.report_times
-        while times and now - next(iter(times.values())) >= STALL_MEMORY_SECONDS:
-            times.popitem(last=False)
-        if run_id in times or len(times) >= STALLED_RUN_COUNT_MAX:
-            return attempt <= 1
-        times[run_id] = now
-        return True
+    def report(self, task: pb.PollWorkflowTaskQueueResponse, error: BaseException) -> None:
+        """Temporal's server repeats a failed task at once, so there later attempts are left to time out, which paces them."""
+        client = self.worker.client
+        if client.is_raftoral and (now := client.channel.loop.time()) >= self.limits_at:
+            self.limits_at = now + _LIMITS_SECONDS
+            client.channel.spawn(client.learn_limits())
+        if client.limits.paces_stalls or task.attempt <= 1:
+            report = pb.RespondWorkflowTaskFailedRequest(
+                failure=new_failure(error), cause=pb.WORKFLOW_TASK_FAILED_CAUSE_WORKFLOW_WORKER_UNHANDLED_FAILURE
+            )
+            if isinstance(error, Mismatch):
+                report.cause = pb.WORKFLOW_TASK_FAILED_CAUSE_NON_DETERMINISTIC_ERROR
+            self.send(task, report)
+
+    def give_back(self, task: pb.PollWorkflowTaskQueueResponse) -> None:
+        self.send(task, pb.RespondWorkflowTaskFailedRequest(cause=pb.WORKFLOW_TASK_FAILED_CAUSE_RESET_STICKY_TASK_QUEUE))
+
+    def send(self, task: pb.PollWorkflowTaskQueueResponse, report: pb.RespondWorkflowTaskFailedRequest) -> None:
+        async def call() -> None:
+            with contextlib.suppress(CallError):
+                await client.call(pb.RespondWorkflowTaskFailed, report)
+
+        def ended(_: object) -> None:
+            self.unsent_count -= 1
+
+        client = self.worker.client
+        report.task_token, report.identity = task.task_token, client.identity
+        self.unsent_count += 1
+        client.channel.spawn(call()).add_done_callback(ended)

@@ -135,7 +135,8 @@ class Worker:
         self.finishes = Finishes(self.runs)
         sizes = options.get("slots", 1_000), options.get("threads")
         self.steps = Steps(self, self.runs.find_step, self.finishes.deliver, *sizes, options.get("middleware", ()))
-        queues = [{"name": app.queue}, *([self.sticky_queue] if self.runs.cache.count_max else [])] if app.queue in self.queues else []
+        # Stalled runs reach a certain worker through its sticky queue, so one without a cache polls that, too.
+        queues = [{"name": app.queue}, self.sticky_queue] if app.queue in self.queues else []
         self.polls = [Polls(self, pb.PollWorkflowTaskQueue, queue, self.runs.take, self.poll) for queue in queues]
 
     def takes_start(self, function: Target) -> bool:
@@ -202,6 +203,8 @@ class Worker:
             await self.drain(self.grace, self.is_busy)
             self.steps.abandon()
             await self.drain(ABORT_SECONDS + 1, self.is_busy)
+            self.runs.give_back()
+            await self.drain(1, lambda: self.runs.stalls.unsent_count > 0)
             timeout = self.client.settings.timeout
             # A process manager may kill the worker during this wait.
             for one in self.steps.unconfirmed():

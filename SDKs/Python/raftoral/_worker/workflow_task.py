@@ -5,7 +5,7 @@ import functools
 import time
 
 from .. import _values as values
-from .._errors import CallError, Mismatch
+from .._errors import CallError
 from .._replay.history import feed
 from .._replay.run import Run
 from .._replay.waits import STACK_QUERY, stack_trace
@@ -163,8 +163,10 @@ class WorkflowTask(Decisions):
 
     def answered(self, error: CallError | None, answer: pb.RespondWorkflowTaskCompletedResponse) -> None:
         if error:
+            if error.code in _REFUSALS:
+                return self.fail(error)
             may_have_raced = self.closing is not None and not self.runs.stalls.repeats_refusal(self.run_id, self.task.attempt)
-            if error.code == "INVALID_ARGUMENT" and not may_have_raced or error.code in _REFUSALS:
+            if error.code == "INVALID_ARGUMENT" and not may_have_raced:
                 self.worker.report(self.entry.run.workflow_id, error)
             return self.end(keeps_run=False)
         if not self.next and answer.HasField("workflow_task") and (task := answer.workflow_task).task_token:
@@ -172,13 +174,6 @@ class WorkflowTask(Decisions):
         self.accept(answer.activity_tasks[:], answer.reset_history_event_id or self.started_id)
 
     def fail(self, error: BaseException) -> None:
-        if self.runs.stalls.takes_report(self.run_id, self.task.attempt, time.monotonic()):
-            report = pb.RespondWorkflowTaskFailedRequest(
-                task_token=self.task.task_token, identity=self.worker.client.identity, failure=new_failure(error),
-                cause=pb.WORKFLOW_TASK_FAILED_CAUSE_WORKFLOW_WORKER_UNHANDLED_FAILURE,
-            )  # fmt: skip
-            if isinstance(error, Mismatch):
-                report.cause = pb.WORKFLOW_TASK_FAILED_CAUSE_NON_DETERMINISTIC_ERROR
-            self.runs.after(self.worker.client.call(pb.RespondWorkflowTaskFailed, report), lambda *_: None)
+        self.runs.stalls.report(self.task, error)
         self.worker.report(self.entry.run.workflow_id, error)
         self.end(keeps_run=False)

@@ -31,7 +31,7 @@ export class Runs {
   readonly turns = new Table<string, Turn>();
   readonly disturbances = new Disturbances(this.worker);
   readonly points = new Points();
-  readonly stalls = new Stalls();
+  readonly stalls = new Stalls(this.worker.client);
   readonly finishes: Finishes = new Finishes(this);
   /** The encoded fields that all decisions have, and all completions without and with the cache. */
   readonly versionFields: Buffer;

@@ -1,24 +1,39 @@
-// Decides which failures of workflow tasks the server hears of.
+// Tells the server of the workflow tasks that this worker does not complete.
 
-// The runs whose failures a worker remembers. Of further runs, it reports only first attempts.
-export const STALLED_RUN_COUNT_MAX = 10_000;
-// After this long, a run makes room for another one.
-export const STALL_MEMORY_MILLISECONDS = 3_600_000;
+import type { Client } from "../client/client";
+import { ignore, Mismatch } from "../errors";
+import { newFailure } from "../values/failures";
+import type { Init } from "../wire/protobuf";
+import * as api from "../wire/schema";
 
-/**
- * The server repeats a failed task at once, so later attempts are left to time out, which paces them.
- * Each worker still reports one of them an hour: diagnosis shows the last report, and a deploy may have changed the cause.
- */
+// A run may have stalled at a limit that has been raised since. So a failure makes the worker ask, at most this often.
+const LIMITS_MILLISECONDS = 1_000;
+const { NON_DETERMINISTIC_ERROR, RESET_STICKY_TASK_QUEUE, WORKFLOW_WORKER_UNHANDLED_FAILURE } = api.WorkflowTaskFailedCause;
+
 export class Stalls {
-  private readonly reportTimes = new Map<string, number>();
+  unsentCount = 0;
+  private limitsAt = 0;
 
-  takesReport(runId: string, attempt: number, now: number): boolean {
-    for (const [oldest, time] of this.reportTimes) {
-      if (now - time < STALL_MEMORY_MILLISECONDS) break;
-      this.reportTimes.delete(oldest);
+  constructor(private readonly client: Client) {}
+
+  /** Temporal's server repeats a failed task at once, so there later attempts are left to time out, which paces them. */
+  report({ taskToken, attempt }: api.PollWorkflowTaskQueueResponse, error: unknown): void {
+    const now = performance.now();
+    if (this.client.isRaftoral && now >= this.limitsAt) {
+      this.limitsAt = now + LIMITS_MILLISECONDS;
+      void this.client.learnLimits();
     }
-    if (this.reportTimes.has(runId) || this.reportTimes.size >= STALLED_RUN_COUNT_MAX) return attempt <= 1;
-    this.reportTimes.set(runId, now);
-    return true;
+    const cause = error instanceof Mismatch ? NON_DETERMINISTIC_ERROR : WORKFLOW_WORKER_UNHANDLED_FAILURE;
+    if (this.client.limits.pacesStalls || attempt <= 1) void this.send({ taskToken, cause, failure: newFailure(error) });
+  }
+
+  giveBack({ taskToken }: api.PollWorkflowTaskQueueResponse): void {
+    void this.send({ taskToken, cause: RESET_STICKY_TASK_QUEUE });
+  }
+
+  private async send(request: Init<api.RespondWorkflowTaskFailedRequest>): Promise<void> {
+    this.unsentCount++;
+    await this.client.ask("RespondWorkflowTaskFailed", request).catch(ignore);
+    this.unsentCount--;
   }
 }

@@ -1,6 +1,6 @@
 // One workflow task: its events go to the run, and the commands that the history lacks go back.
 
-import { type CallError, ignore, Mismatch, UsageError } from "../errors";
+import { type CallError, ignore, UsageError } from "../errors";
 import { Feed } from "../replay/feed";
 import { isolated } from "../replay/isolation";
 import { Run } from "../replay/run";
@@ -66,7 +66,7 @@ export class Turn {
 
   constructor(
     private readonly runs: Shared & { readonly turns: Table<string, Turn> },
-    private readonly task: WorkflowTask,
+    readonly task: WorkflowTask,
   ) {
     // A whole history may be another one than the cache has seen, after a restore or a deletion.
     const entry = runs.cache.take(this.runId);
@@ -204,10 +204,11 @@ export class Turn {
   private async refused(error: CallError): Promise<void> {
     const { worker, task } = this;
     const { workflowId, runId } = task.workflowExecution;
-    if (error.code !== "INVALID_ARGUMENT" && error.code !== "PERMISSION_DENIED") return;
+    if (error.code === "PERMISSION_DENIED") return this.fail(error);
+    if (error.code !== "INVALID_ARGUMENT") return;
     // A server refuses the end of a run for which new events have come, and then begins with the first attempt again.
     // Any other refusal returns in the next attempt.
-    if (error.code === "INVALID_ARGUMENT" && this.decisions.closing) {
+    if (this.decisions.closing) {
       if (task.attempt <= 1) return;
       const described = await worker.client.describe(workflowId, runId).catch(ignore);
       if (described && described.pendingWorkflowTask.attempt <= 1) return;
@@ -216,11 +217,7 @@ export class Turn {
   }
 
   private fail(error: unknown): void {
-    const { NON_DETERMINISTIC_ERROR, WORKFLOW_WORKER_UNHANDLED_FAILURE } = api.WorkflowTaskFailedCause;
-    const cause = error instanceof Mismatch ? NON_DETERMINISTIC_ERROR : WORKFLOW_WORKER_UNHANDLED_FAILURE;
-    const request = { taskToken: this.task.taskToken, cause, failure: newFailure(error) };
-    if (this.runs.stalls.takesReport(this.runId, this.task.attempt, performance.now()))
-      this.worker.client.ask("RespondWorkflowTaskFailed", request).catch(ignore);
+    this.runs.stalls.report(this.task, error);
     this.worker.report(this.entry.run.workflowId, error);
   }
 }

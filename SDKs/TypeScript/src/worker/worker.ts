@@ -115,7 +115,8 @@ export class Worker implements Host {
     await declarations.wait(DECLARE_MILLISECONDS_BEFORE);
     const taker = { take: this.runs.take.bind(this.runs), poll: () => this.poll() };
     this.steps.start(this.queues);
-    for (const queue of [{ name: this.app.queue }, ...(this.runs.cache.countMax ? [this.stickyQueue] : [])]) {
+    // Stalled runs reach a certain worker through its sticky queue, so one without a cache polls that, too.
+    for (const queue of [{ name: this.app.queue }, this.stickyQueue]) {
       if (this.queues.includes(this.app.queue)) this.polls.push(new Polls(this, "PollWorkflowTaskQueue", queue, taker));
     }
     this.client.worker = this;
@@ -168,6 +169,8 @@ export class Worker implements Host {
     this.steps.giveBackUnbegun();
     await this.drain(this.grace, isBusy);
     await this.drain(ABORT_MILLISECONDS + 1_000, isBusy);
+    for (const { task, next } of this.runs.turns.values()) this.runs.stalls.giveBack(next?.task ?? task);
+    await this.drain(1_000, () => this.runs.stalls.unsentCount > 0);
     const { timeout } = this.client.settings;
     // A process manager may kill the worker during this wait.
     for (const { news, lease } of this.steps.unconfirmed()) {

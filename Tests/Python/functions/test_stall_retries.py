@@ -1,9 +1,11 @@
 """When a stalled run is tried again, and by which worker. The lease is so long that no test passes by a timeout."""
 
+import signal
+
 import pytest
 
-from functions.banks import RECEIVE, Bank, failure, result
-from functions.sites import needs_raftoral
+from functions.banks import RECEIVE, Bank
+from functions.sites import Site, failure, needs_raftoral, result
 from support.nodes import wait_for
 
 pytestmark = needs_raftoral
@@ -68,3 +70,27 @@ def test_a_cancellation_ends_a_stalled_call_and_frees_its_key(bank):
     holder.cancel()
     assert failure(holder).type == "Cancelled"
     result(waiter)
+
+
+def test_a_raised_limit_brings_all_stalled_runs_forward(processes, address, language):
+    with Site(processes, address, language, lease=120) as site:
+        site.command("namespace", "create", site.queue)
+        site.command("namespace", "update", site.queue, "--max-history-events", 100)
+        site.configure(namespace=site.queue)
+        site.worker()
+        runs = [site.start("many", 20, False) for _ in range(10)]
+        assert all("--max-history-events" in site.stall(run).message for run in runs)
+        site.command("namespace", "update", site.queue, "--max-history-events", 1000)
+        assert all(result(run) == 20 and not site.events(run, "workflow_task_timed_out") for run in runs)
+
+
+def test_a_worker_that_leaves_gives_its_task_back(processes, address, language, tmp_path):
+    with Site(processes, address, language, program="large", lease=120, store=tmp_path) as site:
+        site.configure({"store": tmp_path})
+        slow = site.worker(delay=300, grace=0)
+        run = site.start("echo", "x" * (3 << 20), "!")
+        wait_for("the task is out", lambda: site.player(run).describe(workflow_id=run.id).pending_workflow_task.state == 2)
+        slow.send(signal.SIGTERM)
+        site.worker()
+        assert result(run).endswith("!")
+        assert not site.events(run, "workflow_task_timed_out") and not site.events(run, "workflow_task_failed")

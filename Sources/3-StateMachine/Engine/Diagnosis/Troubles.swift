@@ -9,6 +9,8 @@ extension Execution { package var trouble: TroublePart { TroublePart(run: self) 
 package struct TroublePart: RunPart {
     package let run: Execution
 
+    package var current: Trouble? { run.state.trouble }
+    var hasStalled: Bool { run.state.trouble?.triedMilliseconds ?? 0 > 0 }
     var byteCount: Int { run.state.trouble == nil ? 0 : 2 * Trouble.messageByteCountMax }
 
     /// The start of the non-determinism error with which the workflow task fails.

@@ -16,8 +16,8 @@ package struct Stall {
     private static let pauseMillisecondsMax: Int64 = 5_000
 
     /// Nil unless the run has stalled.
-    package var trouble: Trouble? { isOn ? run.state.trouble : nil }
-    package var isOn: Bool { run.state.trouble?.triedMilliseconds ?? 0 > 0 }
+    package var trouble: Trouble? { isOn ? run.trouble.current : nil }
+    package var isOn: Bool { run.trouble.hasStalled }
 
     /// Whether a failure of the task that is out stalls the run. The history of a run of format 1 does not show that it is a
     /// function's.

@@ -88,7 +88,7 @@ struct StalledTasks {
             return
         }
         dispatcher.probed[index] = nil
-        guard run.state.trouble == nil, let line = dispatcher.existingQueue(probed.queue)?.stalls else { return }
+        guard run.trouble.current == nil, let line = dispatcher.existingQueue(probed.queue)?.stalls else { return }
         var probe = firstProbe
         let earnedCount = (line.probes[probed.priority.fairnessKey]?.earnedCount ?? 0) + Self.triesPerSuccess
         probe.earnedCount = min(earnedCount, Self.backlogCountMax)

@@ -87,6 +87,14 @@ def test_a_given_drawn_or_filled_value_counts_as_set():
             replayed(STRICT.pack(value, type(value), "it"), type(value), model("Message"))
 
 
+def test_a_value_that_lacks_a_required_field_names_the_default_that_reads_it():
+    packed = STRICT.pack(model("Message")(), UNKNOWN, "it")
+    required, optional = (model("Message", added=(str, default)) for default in (..., ""))
+    with pytest.raises(Unfit, match="value.added .* give it a default"):
+        replayed(packed, required, required, is_step=False)
+    assert replayed(packed, optional, optional, is_step=False) == optional()
+
+
 def copied(value, **changes):
     replace = attrs.evolve if attrs.has(type(value)) else msgspec.structs.replace if isinstance(value, msgspec.Struct) else dataclasses.replace
     return value.model_copy(update=changes) if isinstance(value, pydantic.BaseModel) else replace(value, **changes)

@@ -45,7 +45,8 @@ def problem_of(error: Exception, hint: Hint, preferred: tuple[str, ...] = ()) ->
         if "[key]" in path[1:]:
             mark = path.index("[key]", 1)
             path[mark - 1 : mark + 1] = [DictKey(path[mark - 1])]
-        return Problem(f"is refused by {hint}: {first['msg']}", *path)
+        remedy = "; if the field is new, give it a default" if first["type"] == "missing" else ""
+        return Problem(f"is refused by {hint}: {first['msg']}{remedy}", *path)
     kind = Problem if isinstance(error, ValueError) else ValidatorBug
     return kind(f"makes {hint} raise {type(error).__name__}: {error}")
 

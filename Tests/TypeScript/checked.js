@@ -1,13 +1,14 @@
 // The app of python_checked.py, which serves, or checks a change of its code, by the options in its argument.
 
-const { appendFileSync } = require("node:fs");
+const { appendFileSync, existsSync } = require("node:fs");
+const { setTimeout: sleep } = require("node:timers/promises");
 const { App, signal } = require("raftoral");
 const { replay } = require("raftoral/testing");
 const { sealing } = require("./sealing");
 
 const { address, namespace, queue, build, change, sealed, store, ...OPTIONS } = JSON.parse(process.argv[2]);
 const app = new App(queue, { build });
-const slow = change === "queue" ? undefined : app.stepQueue(`${queue}-slow`);
+const slow = change === "queue" ? undefined : app.stepQueue(`${queue}-${change === "renamed" ? "fast" : "slow"}`, { limit: 2 });
 const schemaOf = (fits) => ({
   "~standard": { validate: (value) => (fits(value) ? { value } : { issues: [{ message: "other type" }] }) },
 });
@@ -32,6 +33,14 @@ app.function(change === "function" ? "other" : "order", async (ctx, size) => {
 
 app.function("report", (ctx) => ctx.step("mail", () => mail("Report", 0), { queue: slow }));
 
+async function render(what, key) {
+  appendFileSync("ledger", `${JSON.stringify({ what, key, change })}\n`);
+  while (!existsSync("rendered")) await sleep(20);
+  if (!change && what === "failing") throw new Error("out of ink");
+}
+
+app.function("poster", (ctx, name) => ctx.step("render", ({ key }) => render(name, key), { queue: slow }));
+
 accounts.method("add", async (ctx, cents) => {
   ctx.state.cents += cents;
 });
@@ -47,4 +56,4 @@ accounts.method(
 const connection = { ...(sealed && { codec: sealing }), ...(store && { store }) };
 if (OPTIONS.replay) replay(app, OPTIONS.replay, connection);
 else if (OPTIONS.check) app.check(address, { namespace, ...connection });
-else app.serve(address, { only: [queue], ...connection }).then(() => console.log("serving"));
+else app.serve(address, { only: OPTIONS.only ?? [queue], ...connection }).then(() => console.log("serving"));

@@ -3,7 +3,9 @@
 import asyncio
 import dataclasses
 import json
+import os
 import sys
+import time
 from typing import Any
 
 import raftoral
@@ -15,7 +17,7 @@ OPTIONS = json.loads(sys.argv[1])
 CHANGE = OPTIONS.get("change")
 Cents, Seat = (list if CHANGE == name else int for name in ("state", "argument"))
 app = raftoral.App(OPTIONS["queue"], build=OPTIONS.get("build"))
-SLOW = None if CHANGE == "queue" else app.step_queue(f"{app.queue}-slow")
+SLOW = None if CHANGE == "queue" else app.step_queue(f"{app.queue}-{'fast' if CHANGE == 'renamed' else 'slow'}", limit=2)
 
 
 @dataclasses.dataclass
@@ -47,6 +49,19 @@ async def report(ctx):
     await ctx.options(queue=SLOW).step(mail, "Report", 0)
 
 
+def render(name: str) -> None:
+    with open("ledger", "a") as ledger:
+        print(json.dumps({"what": name, "key": raftoral.attempt().key, "change": CHANGE}), file=ledger)
+    while not os.path.exists("rendered"):
+        time.sleep(0.02)
+    assert CHANGE or name != "failing"
+
+
+@app.function
+async def poster(ctx, name: str):
+    await ctx.options(queue=SLOW).step(render, name)
+
+
 @accounts.method
 async def add(ctx, cents: int):
     ctx.state.cents += cents
@@ -58,7 +73,7 @@ async def expire(ctx, seat: Seat):
 
 
 async def main():
-    async with app.serve(OPTIONS["address"], only=[app.queue], **CONNECTION):
+    async with app.serve(OPTIONS["address"], only=OPTIONS.get("only", [app.queue]), **CONNECTION):
         print("serving", flush=True)
         await asyncio.Event().wait()
 

@@ -1,6 +1,8 @@
 """`app.check` tells what a deploy would stall, from the cluster, and `testing.replay` tells the same of an export."""
 
 import json
+import re
+import shlex
 
 import pytest
 from raftoral._check.report import CAUSE_COUNT_MAX, Finding, Report
@@ -94,6 +96,38 @@ def test_the_check_tells_whether_a_deploy_ends_a_stall(site):
     code, said = check(site, change="signal")
     assert code == 3 and "a signal waits for code that can take it" in said, said
     assert check(site)[0] == 0 and site.effects() == ["Thanks"]
+
+
+@pytest.mark.parametrize("change, suffix", [("queue", ""), ("renamed", "-fast")])
+def test_the_command_that_the_check_names_moves_a_step_out_of_a_dropped_queue(site, change, suffix):
+    site.worker(only=[site.queue, f"{site.queue}-slow"])
+    runs = []
+    for name in "running", "failing", "waiting", "ada's twin":
+        runs.append(site.start("poster", name, id=f"{site.queue}-{name}"))
+        site.await_events(runs[-1], "activity_task_scheduled")
+        # The queue's limit holds the other two back.
+        wait_for("the attempts", lambda: len(site.effects()) == min(len(runs), 2))
+
+    for _ in runs:
+        code, said = check(site, change=change)
+        assert code == 3 and len(commands := re.findall(r"move the step: raftoral (.* --namespace default)", said)) <= 2, said
+        site.command(*shlex.split(commands[0]))
+    assert check(site, change=change)[0] == 0
+    code, said = check(site)
+    assert (code, f"the queue '{site.queue}-fast'" in said) == ((3, True) if suffix else (0, False)), said
+
+    site.open_gate("rendered")
+    result(runs[0])
+    if suffix:
+        assert site.effects() == ["running", "failing"]
+        site.worker(change=change, only=[site.queue + suffix])
+    for run in runs[1:] if suffix else runs[2:]:
+        result(run)
+    ledger = site.ledger()
+    assert [site.effects().count(name) for name in ("running", "waiting", "ada's twin")] == [1, 1, 1]
+    if suffix:
+        first, second = (entry for entry in ledger if entry["what"] == "failing")
+        assert first["key"] == second["key"] and [entry.get("change") for entry in ledger[2:]] == [change] * 3
 
 
 def test_a_report_counts_any_number_of_causes_and_keeps_few():

@@ -116,12 +116,20 @@ class _Check:
         """That of the id's newest run, which may have continued the listed one. It is empty if that has ended meanwhile."""
         try:
             events = [event async for page in self.client.pages(pb.WorkflowExecution(workflow_id=workflow_id)) for event in page.events]
+            await self.follow_moves(workflow_id, events)
         except CallError as error:
             if error.code != "NOT_FOUND":
                 raise
             return []
         is_own = events[0].workflow_execution_started_event_attributes.task_queue.name == self.app.queue
         return events if is_own and events[-1].event_type not in ENDS else []
+
+    async def follow_moves(self, workflow_id: str, events: list[pb.HistoryEvent]) -> None:
+        """Gives the events of open steps their present queues, because no event records that an operator has moved one."""
+        steps = {step.activity_id: step for event in events if (step := event.activity_task_scheduled_event_attributes).activity_id}
+        for pending in (await self.client.describe(workflow_id)).pending_activities if steps else ():
+            if pending.activity_id in steps:
+                steps[pending.activity_id].task_queue.name = pending.activity_options.task_queue.name
 
     async def check_state(self, item: tuple[ObjectClass[Any], str]) -> None:
         objects, key = item

@@ -46,7 +46,7 @@ class Report:
     def add(self, finding: Finding, subject: str, name: str, error: BaseException) -> None:
         """`subject` is what the items of a cause share, such as their function. `name` is the id or the key."""
         message = describe(error)
-        key = finding, subject, _NUMBERS.sub("#", message.replace(f"'{name}'", ""))
+        key = finding, subject, _NUMBERS.sub("#", message.replace(f"'{name}'", "").replace(f" {name} ", "  "))
         if key not in self.causes and len(self.causes) >= CAUSE_COUNT_MAX:
             key = finding, (subject := "other causes"), ""
         cause = self.causes.setdefault(key, _Cause(finding, subject, message))

@@ -1,6 +1,7 @@
 """What a worker would do with one history. It runs no step, and sends nothing."""
 
 import contextvars
+import shlex
 from collections.abc import Callable, Collection, Mapping
 from typing import Protocol
 
@@ -97,7 +98,12 @@ class Replayer:
         for event_id, step in run.recorded.items():
             queue = events[event_id - 1].activity_task_scheduled_event_attributes.task_queue.name
             if isinstance(step, Step) and queue and queue != step.options.queue and queue not in self.queues:
-                raise UsageError(f"{step.id} is open in the queue '{queue}', which the app no longer serves: keep its app.step_queue for now")
+                words = [step.id, "--workflow", run.workflow_id, "--task-queue", step.options.queue or run.queue]
+                words += ["--namespace", self.client.settings.namespace] if self.client else []
+                raise UsageError(
+                    f"{step.id} is open in the queue '{queue}', which the app no longer serves. Keep its app.step_queue until it is "
+                    f"empty, or move the step: raftoral activity update {shlex.join(words)}"
+                )
 
 
 def _grant(event_id: int) -> pb.HistoryEvent:

@@ -87,6 +87,7 @@ class Check {
       // The id's newest run may have continued the listed one, or have ended meanwhile.
       events = await client.history({ execution: { workflowId } }).catch(except("NOT_FOUND"));
       if (events?.[0].workflowExecutionStartedEventAttributes.taskQueue.name !== this.app.queue || isClosed(events)) return;
+      await this.followMoves(workflowId, events);
       await client.channel.transfers.fetch(survey(events), { patience: client.settings.timeout });
     } catch (error) {
       return this.noteUnread(subject, workflowId, error);
@@ -95,6 +96,18 @@ class Check {
       this.report.add("would stall", subject, workflowId, error),
     );
     this.runCount++;
+  }
+
+  /** Gives the events of open steps their present queues, because no event records that an operator has moved one. */
+  private async followMoves(workflowId: string, events: HistoryEvent[]): Promise<void> {
+    const scheduled = events.map((event) => event.activityTaskScheduledEventAttributes).filter((step) => step.activityId);
+    if (!scheduled.length) return;
+    const steps = new Map(scheduled.map((step) => [step.activityId, step]));
+    const described = await this.client.describe(workflowId).catch(except("NOT_FOUND"));
+    for (const { activityId, activityOptions } of described?.pendingActivities ?? []) {
+      const step = steps.get(activityId);
+      if (step) step.taskQueue = activityOptions.taskQueue;
+    }
   }
 
   private async checkState(model: Model, key: string): Promise<void> {

@@ -30,7 +30,8 @@ export class Report {
   /** `subject` is what the items of a cause share, such as their function. `name` is the id or the key. */
   add(finding: Finding, subject: string, name: string, error: unknown): void {
     const message = describe(error);
-    const own = `${finding} ${subject} ${message.replaceAll(`'${name}'`, "").replace(NUMBERS, "#")}`;
+    const nameless = message.replaceAll(`'${name}'`, "").replaceAll(` ${name} `, "  ");
+    const own = `${finding} ${subject} ${nameless.replace(NUMBERS, "#")}`;
     const hasRoom = this.causes.has(own) || this.causes.size < CAUSE_COUNT_MAX;
     const key = hasRoom ? own : finding;
     const cause = this.causes.get(key) ?? {

@@ -8,6 +8,7 @@ import { grantIn } from "../replay/objects/holder";
 import { Step } from "../replay/operations";
 import { Run } from "../replay/run";
 import { isOwnEnd, mismatch } from "../replay/verdict";
+import { shellWord } from "../replay/signals";
 import { STATE_NAME } from "../wire/names";
 import { calledKey } from "../wire/object-ids";
 import { decode, encode } from "../wire/protobuf";
@@ -43,12 +44,15 @@ function grant(eventId: number): HistoryEvent {
 }
 
 /** A scheduled step stays in its queue. If the code still names that, some worker is meant to serve it. */
-function checkQueues(run: Run, events: HistoryEvent[], queues: readonly string[]): void {
+function checkQueues(host: Host, run: Run, events: HistoryEvent[], queues: readonly string[]): void {
   for (const [eventId, step] of run.recorded) {
     const queue = events[eventId - 1].activityTaskScheduledEventAttributes.taskQueue.name;
     if (!(step instanceof Step) || !queue || queue === step.options.queue || queues.includes(queue)) continue;
+    const words = [step.id, "--workflow", run.workflowId, "--task-queue", step.options.queue ?? run.queue];
+    if (host.client) words.push("--namespace", host.client.settings.namespace);
     throw new UsageError(
-      `${step.id} is open in the queue '${queue}', which the app no longer serves: keep its app.stepQueue for now`,
+      `${step.id} is open in the queue '${queue}', which the app no longer serves. Keep its app.stepQueue until it is ` +
+        `empty, or move the step: raftoral activity update ${words.map(shellWord).join(" ")}`,
     );
   }
 }
@@ -72,7 +76,7 @@ export async function checkHistory(
     if (isClosed(events)) return;
     // Whatever keeps a workflow task from ending throws here.
     run.markers();
-    checkQueues(run, events, queues);
+    checkQueues(host, run, events, queues);
   };
   await isolated(replay, undefined, run);
   if (!isClosed(events) && run.hidesFailure()) throw unawaited(run);

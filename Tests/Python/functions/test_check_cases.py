@@ -110,7 +110,8 @@ def test_the_command_that_the_check_names_moves_a_step_out_of_a_dropped_queue(si
 
     for _ in runs:
         code, said = check(site, change=change)
-        assert code == 3 and len(commands := re.findall(r"move the step: raftoral (.* --namespace default)", said)) <= 2, said
+        commands = re.findall(r"move the step: raftoral (.* --namespace default)", said)
+        assert code == 3 and len(commands) in (1, 2), said
         site.command(*shlex.split(commands[0]))
     assert check(site, change=change)[0] == 0
     code, said = check(site)

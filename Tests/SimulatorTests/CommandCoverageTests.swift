@@ -54,6 +54,9 @@ final class CommandCoverageTests: XCTestCase {
         var validators = SimulationOptions(seed: 1)
         validators.plan = try Plan("nodes 1 shards 1 archive false\n1 0 drill swiftControls\n")
         _ = run(validators, "validators")
+        var deploys = SimulationOptions(seed: 1)
+        deploys.plan = try Plan("nodes 1 shards 1 archive false\n1 0 drill declaredOverrides\n")
+        _ = run(deploys, "deploys")
         var steps = SimulationOptions(seed: 2)
         steps.plan = try Plan(
             "nodes 1 shards 1 archive false\n1 0 start a plain refuse steps\n2 2500 signal a current steps")

@@ -27,9 +27,11 @@ METHODS = {
     "operatorservice": "DeleteNamespace",
     "testservice": "LockTimeSkipping UnlockTimeSkipping Sleep",
 }
-OWN_METHODS = "GetWorkerLimits CreateLimit CreateRate SetLimit ListLimits GetWaits GetPausedSteps AnswerStep FinishStep ReadObject ListObjects"
+OWN_METHODS = """GetWorkerLimits Declare CreateLimit CreateRate SetLimit ListLimits
+    GetWaits GetPausedSteps AnswerStep FinishStep ReadObject ListObjects"""
 # Raftoral's services do not import Temporal's API, so they declare these messages as bytes.
 TEMPORAL_FIELDS = {
+    "DeclareRequest.schedules": "CreateScheduleRequest",
     "FinishStepResponse.workflow_task": "PollWorkflowTaskQueueResponse",
     "FinishStepResponse.activity_tasks": "PollActivityTaskQueueResponse",
 }

@@ -26,6 +26,7 @@ public final class Node {
         Batches.self,
         Nexus.self,
         Schedules.self,
+        DeclarationCalls.self,
         Messaging.self,
         Objects.self,
         ObjectEnabler.self,

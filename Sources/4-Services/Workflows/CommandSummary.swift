@@ -113,6 +113,7 @@ package struct CommandSummary {
         case .patchSchedule(let command): concerns(command.scheduleID)
         case .importSchedule(let command): concerns(command.scheduleID)
         case .advanceSchedule(let command): concerns(command.scheduleID)
+        case .changeDeclaration(let command): concerns(command.declaration.name)
         case .configureQueue(let command): concerns(command.request.taskQueue)
         case .receiveMessage(let command): concerns(command.remote.receiverID)
         case .answerMessages(let command): concerns(command.run)

@@ -242,6 +242,7 @@ extension WorkflowProblem {
         }
         if reason == .callbackLost { return ["\(command("webhook resend")) --origin \(cause.shellQuoted)"] }
         if reason == .scheduleStopped { return [command("schedule describe", about: scheduleID)] }
+        if reason == .overridden { return [command("override lift", about: cause)] }
         if reason == .stepInDoubt { return ["\(command("step list")) --query \(query.shellQuoted)"] }
         if reason == .stepPaused {
             let job = command("batch start retry-steps --reason retry")

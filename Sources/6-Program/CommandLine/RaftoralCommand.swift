@@ -77,7 +77,7 @@ struct RaftoralCommand: NamedCommand {
             ],
             "Worker and namespace": [
                 QueueCommand.self, WorkerCommand.self, DeploymentCommand.self, LimitCommand.self,
-                NamespaceCommand.self,
+                OverrideCommand.self, NamespaceCommand.self,
                 SearchAttributeCommand.self, EndpointCommand.self,
             ],
             "Server": [

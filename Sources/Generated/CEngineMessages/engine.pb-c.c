@@ -1105,6 +1105,96 @@ void   raftoral__engine__configure_queue__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__configure_queue__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__declaration__init
+                     (Raftoral__Engine__Declaration         *message)
+{
+  static const Raftoral__Engine__Declaration init_value = RAFTORAL__ENGINE__DECLARATION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__declaration__get_packed_size
+                     (const Raftoral__Engine__Declaration *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__declaration__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__declaration__pack
+                     (const Raftoral__Engine__Declaration *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__declaration__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__declaration__pack_to_buffer
+                     (const Raftoral__Engine__Declaration *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__declaration__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__Declaration *
+       raftoral__engine__declaration__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__Declaration *)
+     protobuf_c_message_unpack (&raftoral__engine__declaration__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__declaration__free_unpacked
+                     (Raftoral__Engine__Declaration *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__declaration__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__change_declaration__init
+                     (Raftoral__Engine__ChangeDeclaration         *message)
+{
+  static const Raftoral__Engine__ChangeDeclaration init_value = RAFTORAL__ENGINE__CHANGE_DECLARATION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__change_declaration__get_packed_size
+                     (const Raftoral__Engine__ChangeDeclaration *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__change_declaration__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__change_declaration__pack
+                     (const Raftoral__Engine__ChangeDeclaration *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__change_declaration__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__change_declaration__pack_to_buffer
+                     (const Raftoral__Engine__ChangeDeclaration *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__change_declaration__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ChangeDeclaration *
+       raftoral__engine__change_declaration__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ChangeDeclaration *)
+     protobuf_c_message_unpack (&raftoral__engine__change_declaration__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__change_declaration__free_unpacked
+                     (Raftoral__Engine__ChangeDeclaration *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__change_declaration__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__slot__init
                      (Raftoral__Engine__Slot         *message)
 {
@@ -6124,7 +6214,7 @@ void   raftoral__engine__answer_step__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[94] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[95] =
 {
   {
     "start",
@@ -7254,6 +7344,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "change_declaration",
+    720,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, change_declaration),
+    &raftoral__engine__change_declaration__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -7271,6 +7373,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   2,   /* field[2] = cancel */
   47,   /* field[47] = cancel_standalone_activity */
   57,   /* field[57] = cancel_standalone_operation */
+  94,   /* field[94] = change_declaration */
   73,   /* field[73] = change_registry */
   82,   /* field[82] = close_group */
   53,   /* field[53] = complete_operation */
@@ -7351,7 +7454,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[25 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[26 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -7378,7 +7481,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 580, 90 },
   { 600, 91 },
   { 609, 93 },
-  { 0, 94 }
+  { 720, 94 },
+  { 0, 95 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -7388,10 +7492,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  94,
+  95,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  25,  raftoral__engine__execution_command__number_ranges,
+  26,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -9066,7 +9170,7 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__limits_entr
   (ProtobufCMessageInit) raftoral__engine__namespace_record__limits_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[28] =
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[29] =
 {
   {
     "number",
@@ -9404,6 +9508,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "declarations",
+    720,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__NamespaceRecord, n_declarations),
+    offsetof(Raftoral__Engine__NamespaceRecord, declarations),
+    &raftoral__engine__declaration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__namespace_record__field_indices_by_name[] = {
   24,   /* field[24] = allotment */
@@ -9411,6 +9527,7 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   14,   /* field[14] = cold_storage */
   22,   /* field[22] = copy_count */
   6,   /* field[6] = data */
+  28,   /* field[28] = declarations */
   3,   /* field[3] = deprecated */
   4,   /* field[4] = description */
   8,   /* field[8] = expired_milliseconds */
@@ -9435,7 +9552,7 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   19,   /* field[19] = shard_group_ids */
   18,   /* field[18] = stub_task */
 };
-static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[10 + 1] =
+static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[11 + 1] =
 {
   { 1, 0 },
   { 170, 11 },
@@ -9447,7 +9564,8 @@ static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges
   { 360, 23 },
   { 600, 26 },
   { 640, 27 },
-  { 0, 28 }
+  { 720, 28 },
+  { 0, 29 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor =
 {
@@ -9457,10 +9575,10 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor 
   "Raftoral__Engine__NamespaceRecord",
   "raftoral.engine",
   sizeof(Raftoral__Engine__NamespaceRecord),
-  28,
+  29,
   raftoral__engine__namespace_record__field_descriptors,
   raftoral__engine__namespace_record__field_indices_by_name,
-  10,  raftoral__engine__namespace_record__number_ranges,
+  11,  raftoral__engine__namespace_record__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__namespace_record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -9953,6 +10071,186 @@ const ProtobufCMessageDescriptor raftoral__engine__configure_queue__descriptor =
   raftoral__engine__configure_queue__field_indices_by_name,
   2,  raftoral__engine__configure_queue__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__configure_queue__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__declaration__field_descriptors[5] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Declaration, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "app",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Declaration, app),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Declaration, value),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_overridden",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Declaration, is_overridden),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revision",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Declaration, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__declaration__field_indices_by_name[] = {
+  1,   /* field[1] = app */
+  3,   /* field[3] = is_overridden */
+  0,   /* field[0] = name */
+  4,   /* field[4] = revision */
+  2,   /* field[2] = value */
+};
+static const ProtobufCIntRange raftoral__engine__declaration__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__declaration__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.Declaration",
+  "Declaration",
+  "Raftoral__Engine__Declaration",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__Declaration),
+  5,
+  raftoral__engine__declaration__field_descriptors,
+  raftoral__engine__declaration__field_indices_by_name,
+  1,  raftoral__engine__declaration__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__declaration__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__change_declaration__field_descriptors[5] =
+{
+  {
+    "declaration",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ChangeDeclaration, declaration),
+    &raftoral__engine__declaration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "configure",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ChangeDeclaration, configure),
+    &raftoral__engine__configure_queue__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "create",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ChangeDeclaration, create),
+    &raftoral__engine__create_schedule__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ChangeDeclaration, update),
+    &raftoral__engine__update_schedule__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deletion",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ChangeDeclaration, deletion),
+    &raftoral__engine__delete_schedule__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__change_declaration__field_indices_by_name[] = {
+  1,   /* field[1] = configure */
+  2,   /* field[2] = create */
+  0,   /* field[0] = declaration */
+  4,   /* field[4] = deletion */
+  3,   /* field[3] = update */
+};
+static const ProtobufCIntRange raftoral__engine__change_declaration__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__change_declaration__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ChangeDeclaration",
+  "ChangeDeclaration",
+  "Raftoral__Engine__ChangeDeclaration",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ChangeDeclaration),
+  5,
+  raftoral__engine__change_declaration__field_descriptors,
+  raftoral__engine__change_declaration__field_indices_by_name,
+  1,  raftoral__engine__change_declaration__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__change_declaration__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__slot__field_descriptors[4] =

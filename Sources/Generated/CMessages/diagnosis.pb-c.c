@@ -9500,7 +9500,7 @@ const ProtobufCMessageDescriptor raftoral__decide_lost_attempt_response__descrip
   (ProtobufCMessageInit) raftoral__decide_lost_attempt_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[38] =
+static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[39] =
 {
   { "WAIT_REASON_UNSPECIFIED", "RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_NO_WORKER", "RAFTORAL__WAIT_REASON__WAIT_REASON_NO_WORKER", 1 },
@@ -9529,6 +9529,7 @@ static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[38]
   { "WAIT_REASON_NEAR_LIMIT", "RAFTORAL__WAIT_REASON__WAIT_REASON_NEAR_LIMIT", 155 },
   { "WAIT_REASON_TERMINATED", "RAFTORAL__WAIT_REASON__WAIT_REASON_TERMINATED", 156 },
   { "WAIT_REASON_QUOTA", "RAFTORAL__WAIT_REASON__WAIT_REASON_QUOTA", 157 },
+  { "WAIT_REASON_OVERRIDDEN", "RAFTORAL__WAIT_REASON__WAIT_REASON_OVERRIDDEN", 158 },
   { "WAIT_REASON_HELD", "RAFTORAL__WAIT_REASON__WAIT_REASON_HELD", 160 },
   { "WAIT_REASON_IMPORT", "RAFTORAL__WAIT_REASON__WAIT_REASON_IMPORT", 161 },
   { "WAIT_REASON_OTHER_SHARD", "RAFTORAL__WAIT_REASON__WAIT_REASON_OTHER_SHARD", 170 },
@@ -9542,9 +9543,9 @@ static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[38]
   { "WAIT_REASON_HISTORY_FULL", "RAFTORAL__WAIT_REASON__WAIT_REASON_HISTORY_FULL", 701 },
 };
 static const ProtobufCIntRange raftoral__wait_reason__value_ranges[] = {
-{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{160, 27},{170, 29},{500, 31},{600, 34},{700, 36},{0, 38}
+{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{160, 28},{170, 30},{500, 32},{600, 35},{700, 37},{0, 39}
 };
-static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[38] =
+static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[39] =
 {
   { "WAIT_REASON_ACTIVITY", 8 },
   { "WAIT_REASON_ACTIVITY_FAILS", 3 },
@@ -9554,31 +9555,32 @@ static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[
   { "WAIT_REASON_CHILD", 10 },
   { "WAIT_REASON_DEADLOCK", 22 },
   { "WAIT_REASON_DELAYED_START", 12 },
-  { "WAIT_REASON_HELD", 27 },
-  { "WAIT_REASON_HISTORY_FULL", 37 },
-  { "WAIT_REASON_IMPORT", 28 },
-  { "WAIT_REASON_KEY", 34 },
-  { "WAIT_REASON_KEY_BLOCKED", 35 },
+  { "WAIT_REASON_HELD", 28 },
+  { "WAIT_REASON_HISTORY_FULL", 38 },
+  { "WAIT_REASON_IMPORT", 29 },
+  { "WAIT_REASON_KEY", 35 },
+  { "WAIT_REASON_KEY_BLOCKED", 36 },
   { "WAIT_REASON_LIMIT", 5 },
-  { "WAIT_REASON_LOST", 30 },
+  { "WAIT_REASON_LOST", 31 },
   { "WAIT_REASON_MESSAGE_LIMIT", 19 },
   { "WAIT_REASON_NEAR_LIMIT", 24 },
   { "WAIT_REASON_NO_HANDLER", 15 },
   { "WAIT_REASON_NO_WORKER", 1 },
   { "WAIT_REASON_OPERATION", 16 },
   { "WAIT_REASON_OPERATION_FAILS", 14 },
-  { "WAIT_REASON_OTHER_SHARD", 29 },
+  { "WAIT_REASON_OTHER_SHARD", 30 },
+  { "WAIT_REASON_OVERRIDDEN", 27 },
   { "WAIT_REASON_PAUSED", 9 },
   { "WAIT_REASON_QUEUED", 6 },
   { "WAIT_REASON_QUOTA", 26 },
   { "WAIT_REASON_RUNS_FAIL", 23 },
   { "WAIT_REASON_SCHEDULE_STOPPED", 21 },
   { "WAIT_REASON_SIGNAL", 13 },
-  { "WAIT_REASON_STEP_IN_DOUBT", 32 },
-  { "WAIT_REASON_STEP_OVERDUE", 33 },
-  { "WAIT_REASON_STEP_PAUSED", 31 },
+  { "WAIT_REASON_STEP_IN_DOUBT", 33 },
+  { "WAIT_REASON_STEP_OVERDUE", 34 },
+  { "WAIT_REASON_STEP_PAUSED", 32 },
   { "WAIT_REASON_TERMINATED", 25 },
-  { "WAIT_REASON_TIMED_OUT", 36 },
+  { "WAIT_REASON_TIMED_OUT", 37 },
   { "WAIT_REASON_TIMER", 11 },
   { "WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_WORKFLOW_PAUSED", 18 },
@@ -9592,9 +9594,9 @@ const ProtobufCEnumDescriptor raftoral__wait_reason__descriptor =
   "WaitReason",
   "Raftoral__WaitReason",
   "raftoral",
-  38,
+  39,
   raftoral__wait_reason__enum_values_by_number,
-  38,
+  39,
   raftoral__wait_reason__enum_values_by_name,
   10,
   raftoral__wait_reason__value_ranges,

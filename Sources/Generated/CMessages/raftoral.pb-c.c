@@ -4408,6 +4408,231 @@ void   raftoral__create_rate_response__free_unpacked
   assert(message->base.descriptor == &raftoral__create_rate_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__declared_limit__init
+                     (Raftoral__DeclaredLimit         *message)
+{
+  static const Raftoral__DeclaredLimit init_value = RAFTORAL__DECLARED_LIMIT__INIT;
+  *message = init_value;
+}
+size_t raftoral__declared_limit__get_packed_size
+                     (const Raftoral__DeclaredLimit *message)
+{
+  assert(message->base.descriptor == &raftoral__declared_limit__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__declared_limit__pack
+                     (const Raftoral__DeclaredLimit *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__declared_limit__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__declared_limit__pack_to_buffer
+                     (const Raftoral__DeclaredLimit *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__declared_limit__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__DeclaredLimit *
+       raftoral__declared_limit__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__DeclaredLimit *)
+     protobuf_c_message_unpack (&raftoral__declared_limit__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__declared_limit__free_unpacked
+                     (Raftoral__DeclaredLimit *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__declared_limit__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__declare_request__init
+                     (Raftoral__DeclareRequest         *message)
+{
+  static const Raftoral__DeclareRequest init_value = RAFTORAL__DECLARE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__declare_request__get_packed_size
+                     (const Raftoral__DeclareRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__declare_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__declare_request__pack
+                     (const Raftoral__DeclareRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__declare_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__declare_request__pack_to_buffer
+                     (const Raftoral__DeclareRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__declare_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__DeclareRequest *
+       raftoral__declare_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__DeclareRequest *)
+     protobuf_c_message_unpack (&raftoral__declare_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__declare_request__free_unpacked
+                     (Raftoral__DeclareRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__declare_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__declare_response__init
+                     (Raftoral__DeclareResponse         *message)
+{
+  static const Raftoral__DeclareResponse init_value = RAFTORAL__DECLARE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__declare_response__get_packed_size
+                     (const Raftoral__DeclareResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__declare_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__declare_response__pack
+                     (const Raftoral__DeclareResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__declare_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__declare_response__pack_to_buffer
+                     (const Raftoral__DeclareResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__declare_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__DeclareResponse *
+       raftoral__declare_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__DeclareResponse *)
+     protobuf_c_message_unpack (&raftoral__declare_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__declare_response__free_unpacked
+                     (Raftoral__DeclareResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__declare_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__lift_override_request__init
+                     (Raftoral__LiftOverrideRequest         *message)
+{
+  static const Raftoral__LiftOverrideRequest init_value = RAFTORAL__LIFT_OVERRIDE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__lift_override_request__get_packed_size
+                     (const Raftoral__LiftOverrideRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__lift_override_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__lift_override_request__pack
+                     (const Raftoral__LiftOverrideRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__lift_override_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__lift_override_request__pack_to_buffer
+                     (const Raftoral__LiftOverrideRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__lift_override_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__LiftOverrideRequest *
+       raftoral__lift_override_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__LiftOverrideRequest *)
+     protobuf_c_message_unpack (&raftoral__lift_override_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__lift_override_request__free_unpacked
+                     (Raftoral__LiftOverrideRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__lift_override_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__lift_override_response__init
+                     (Raftoral__LiftOverrideResponse         *message)
+{
+  static const Raftoral__LiftOverrideResponse init_value = RAFTORAL__LIFT_OVERRIDE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__lift_override_response__get_packed_size
+                     (const Raftoral__LiftOverrideResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__lift_override_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__lift_override_response__pack
+                     (const Raftoral__LiftOverrideResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__lift_override_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__lift_override_response__pack_to_buffer
+                     (const Raftoral__LiftOverrideResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__lift_override_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__LiftOverrideResponse *
+       raftoral__lift_override_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__LiftOverrideResponse *)
+     protobuf_c_message_unpack (&raftoral__lift_override_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__lift_override_response__free_unpacked
+                     (Raftoral__LiftOverrideResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__lift_override_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__set_namespace_limits_request__limits_entry__init
                      (Raftoral__SetNamespaceLimitsRequest__LimitsEntry         *message)
 {
@@ -15853,6 +16078,345 @@ const ProtobufCMessageDescriptor raftoral__create_rate_response__descriptor =
   (ProtobufCMessageInit) raftoral__create_rate_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__declared_limit__field_descriptors[5] =
+{
+  {
+    "workflow_type",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclaredLimit, workflow_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclaredLimit, task_queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_rate",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclaredLimit, is_rate),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "per_key",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclaredLimit, per_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_DOUBLE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclaredLimit, value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__declared_limit__field_indices_by_name[] = {
+  2,   /* field[2] = is_rate */
+  3,   /* field[3] = per_key */
+  1,   /* field[1] = task_queue */
+  4,   /* field[4] = value */
+  0,   /* field[0] = workflow_type */
+};
+static const ProtobufCIntRange raftoral__declared_limit__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__declared_limit__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DeclaredLimit",
+  "DeclaredLimit",
+  "Raftoral__DeclaredLimit",
+  "raftoral",
+  sizeof(Raftoral__DeclaredLimit),
+  5,
+  raftoral__declared_limit__field_descriptors,
+  raftoral__declared_limit__field_indices_by_name,
+  1,  raftoral__declared_limit__number_ranges,
+  (ProtobufCMessageInit) raftoral__declared_limit__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__declare_request__field_descriptors[7] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclareRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "app",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclareRequest, app),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclareRequest, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "worker_key",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclareRequest, worker_key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "step_queues",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__DeclareRequest, n_step_queues),
+    offsetof(Raftoral__DeclareRequest, step_queues),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "limits",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__DeclareRequest, n_limits),
+    offsetof(Raftoral__DeclareRequest, limits),
+    &raftoral__declared_limit__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedules",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Raftoral__DeclareRequest, n_schedules),
+    offsetof(Raftoral__DeclareRequest, schedules),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__declare_request__field_indices_by_name[] = {
+  1,   /* field[1] = app */
+  2,   /* field[2] = identity */
+  5,   /* field[5] = limits */
+  0,   /* field[0] = namespace */
+  6,   /* field[6] = schedules */
+  4,   /* field[4] = step_queues */
+  3,   /* field[3] = worker_key */
+};
+static const ProtobufCIntRange raftoral__declare_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__declare_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DeclareRequest",
+  "DeclareRequest",
+  "Raftoral__DeclareRequest",
+  "raftoral",
+  sizeof(Raftoral__DeclareRequest),
+  7,
+  raftoral__declare_request__field_descriptors,
+  raftoral__declare_request__field_indices_by_name,
+  1,  raftoral__declare_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__declare_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__declare_response__field_descriptors[3] =
+{
+  {
+    "repeat_milliseconds",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclareResponse, repeat_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "changes",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__DeclareResponse, n_changes),
+    offsetof(Raftoral__DeclareResponse, changes),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "differences",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__DeclareResponse, n_differences),
+    offsetof(Raftoral__DeclareResponse, differences),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__declare_response__field_indices_by_name[] = {
+  1,   /* field[1] = changes */
+  2,   /* field[2] = differences */
+  0,   /* field[0] = repeat_milliseconds */
+};
+static const ProtobufCIntRange raftoral__declare_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__declare_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DeclareResponse",
+  "DeclareResponse",
+  "Raftoral__DeclareResponse",
+  "raftoral",
+  sizeof(Raftoral__DeclareResponse),
+  3,
+  raftoral__declare_response__field_descriptors,
+  raftoral__declare_response__field_indices_by_name,
+  1,  raftoral__declare_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__declare_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__lift_override_request__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__LiftOverrideRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "name",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__LiftOverrideRequest, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__lift_override_request__field_indices_by_name[] = {
+  1,   /* field[1] = name */
+  0,   /* field[0] = namespace */
+};
+static const ProtobufCIntRange raftoral__lift_override_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__lift_override_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.LiftOverrideRequest",
+  "LiftOverrideRequest",
+  "Raftoral__LiftOverrideRequest",
+  "raftoral",
+  sizeof(Raftoral__LiftOverrideRequest),
+  2,
+  raftoral__lift_override_request__field_descriptors,
+  raftoral__lift_override_request__field_indices_by_name,
+  1,  raftoral__lift_override_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__lift_override_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__lift_override_response__field_descriptors NULL
+#define raftoral__lift_override_response__field_indices_by_name NULL
+#define raftoral__lift_override_response__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__lift_override_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.LiftOverrideResponse",
+  "LiftOverrideResponse",
+  "Raftoral__LiftOverrideResponse",
+  "raftoral",
+  sizeof(Raftoral__LiftOverrideResponse),
+  0,
+  raftoral__lift_override_response__field_descriptors,
+  raftoral__lift_override_response__field_indices_by_name,
+  0,  raftoral__lift_override_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__lift_override_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__set_namespace_limits_request__limits_entry__field_descriptors[2] =
 {
   {
@@ -20718,7 +21282,7 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                      &raftoral__raft_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descriptors[18] =
+static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descriptors[20] =
 {
   { "StartWorkflow", &raftoral__start_workflow_request__descriptor, &raftoral__start_workflow_response__descriptor },
   { "GetWorkflowResult", &raftoral__get_workflow_result_request__descriptor, &raftoral__get_workflow_result_response__descriptor },
@@ -20734,6 +21298,8 @@ static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descri
   { "SetLimit", &raftoral__set_limit_request__descriptor, &raftoral__set_limit_response__descriptor },
   { "CreateLimit", &raftoral__create_limit_request__descriptor, &raftoral__create_limit_response__descriptor },
   { "CreateRate", &raftoral__create_rate_request__descriptor, &raftoral__create_rate_response__descriptor },
+  { "Declare", &raftoral__declare_request__descriptor, &raftoral__declare_response__descriptor },
+  { "LiftOverride", &raftoral__lift_override_request__descriptor, &raftoral__lift_override_response__descriptor },
   { "ListLimits", &raftoral__list_limits_request__descriptor, &raftoral__list_limits_response__descriptor },
   { "SetNamespaceLimits", &raftoral__set_namespace_limits_request__descriptor, &raftoral__set_namespace_limits_response__descriptor },
   { "GetNamespaceUsage", &raftoral__get_namespace_usage_request__descriptor, &raftoral__get_namespace_usage_response__descriptor },
@@ -20743,17 +21309,19 @@ const unsigned raftoral__workflow_service__method_indices_by_name[] = {
   6,        /* CancelWorkflow */
   12,        /* CreateLimit */
   13,        /* CreateRate */
+  14,        /* Declare */
   10,        /* DeleteWorkflow */
   2,        /* DescribeWorkflow */
-  16,        /* GetNamespaceUsage */
-  17,        /* GetWorkerLimits */
+  18,        /* GetNamespaceUsage */
+  19,        /* GetWorkerLimits */
   7,        /* GetWorkflowProgress */
   1,        /* GetWorkflowResult */
-  14,        /* ListLimits */
+  15,        /* LiftOverride */
+  16,        /* ListLimits */
   3,        /* ListWorkflows */
   8,        /* QueryWorkflow */
   11,        /* SetLimit */
-  15,        /* SetNamespaceLimits */
+  17,        /* SetNamespaceLimits */
   5,        /* SignalWorkflow */
   0,        /* StartWorkflow */
   4,        /* TerminateWorkflow */
@@ -20766,7 +21334,7 @@ const ProtobufCServiceDescriptor raftoral__workflow_service__descriptor =
   "WorkflowService",
   "Raftoral__WorkflowService",
   "raftoral",
-  18,
+  20,
   raftoral__workflow_service__method_descriptors,
   raftoral__workflow_service__method_indices_by_name
 };
@@ -20882,13 +21450,29 @@ void raftoral__workflow_service__create_rate(ProtobufCService *service,
   assert(service->descriptor == &raftoral__workflow_service__descriptor);
   service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__workflow_service__declare(ProtobufCService *service,
+                                         const Raftoral__DeclareRequest *input,
+                                         Raftoral__DeclareResponse_Closure closure,
+                                         void *closure_data)
+{
+  assert(service->descriptor == &raftoral__workflow_service__descriptor);
+  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__workflow_service__lift_override(ProtobufCService *service,
+                                               const Raftoral__LiftOverrideRequest *input,
+                                               Raftoral__LiftOverrideResponse_Closure closure,
+                                               void *closure_data)
+{
+  assert(service->descriptor == &raftoral__workflow_service__descriptor);
+  service->invoke(service, 15, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__workflow_service__list_limits(ProtobufCService *service,
                                              const Raftoral__ListLimitsRequest *input,
                                              Raftoral__ListLimitsResponse_Closure closure,
                                              void *closure_data)
 {
   assert(service->descriptor == &raftoral__workflow_service__descriptor);
-  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 16, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__workflow_service__set_namespace_limits(ProtobufCService *service,
                                                       const Raftoral__SetNamespaceLimitsRequest *input,
@@ -20896,7 +21480,7 @@ void raftoral__workflow_service__set_namespace_limits(ProtobufCService *service,
                                                       void *closure_data)
 {
   assert(service->descriptor == &raftoral__workflow_service__descriptor);
-  service->invoke(service, 15, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 17, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__workflow_service__get_namespace_usage(ProtobufCService *service,
                                                      const Raftoral__GetNamespaceUsageRequest *input,
@@ -20904,7 +21488,7 @@ void raftoral__workflow_service__get_namespace_usage(ProtobufCService *service,
                                                      void *closure_data)
 {
   assert(service->descriptor == &raftoral__workflow_service__descriptor);
-  service->invoke(service, 16, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 18, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__workflow_service__get_worker_limits(ProtobufCService *service,
                                                    const Raftoral__GetWorkerLimitsRequest *input,
@@ -20912,7 +21496,7 @@ void raftoral__workflow_service__get_worker_limits(ProtobufCService *service,
                                                    void *closure_data)
 {
   assert(service->descriptor == &raftoral__workflow_service__descriptor);
-  service->invoke(service, 17, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 19, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *service,
                                        Raftoral__WorkflowService_ServiceDestroy destroy)

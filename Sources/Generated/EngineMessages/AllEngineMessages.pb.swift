@@ -67,6 +67,7 @@ package enum AllEngineMessages {
         ColdStorage.self,
         RunLimits.self,
         QueueSettings.self,
+        Declaration.self,
         Slot.self,
         LingeringAttempt.self,
         SlotLoan.self,

@@ -463,6 +463,8 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case grantKey(ExecutionCommand.GrantKey)
     case deleteObject(ExecutionCommand.DeleteObject)
     case decideObjects(ExecutionCommand.DecideObjects)
+    /// From protocol level 11 on.
+    case changeDeclaration(ExecutionCommand.ChangeDeclaration)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -574,6 +576,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 600: self = .grantKey(try FieldReader.present(raw.pointee.grant_key, "raftoral.engine.ExecutionCommand.grant_key"))
         case 601: self = .deleteObject(try FieldReader.present(raw.pointee.delete_object, "raftoral.engine.ExecutionCommand.delete_object"))
         case 609: self = .decideObjects(try FieldReader.present(raw.pointee.decide_objects, "raftoral.engine.ExecutionCommand.decide_objects"))
+        case 720: self = .changeDeclaration(try FieldReader.present(raw.pointee.change_declaration, "raftoral.engine.ExecutionCommand.change_declaration"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -581,6 +584,7 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .changeDeclaration(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(720, since: mark) }
         case .decideObjects(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(609, since: mark) }
         case .deleteObject(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(601, since: mark) }
         case .grantKey(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(600, since: mark) }
@@ -1608,8 +1612,10 @@ public struct NamespaceRecord: ComparedByEncoding {
     public var objectSupport: ObjectSupport
     /// From protocol level 11 on: the id that `default` had before its first restore.
     public var firstID: String
+    /// Likewise; in the order of their names. Only those of the home count.
+    public var declarations: [Declaration]
 
-    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, stubTask: StubTask = .nothing, shardGroupIDs: [GroupID] = [], awaitedGroupIDs: [GroupID] = [], settingsRevision: Int64 = 0, copyCount: UInt64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], quotaEdition: UInt64 = 0, allotment: Allotment? = nil, mayLackLimits: Bool = false, reportedByteCount: Int64 = 0, groupID: GroupID = 0, hashRange: HashRange = 0, hasStrays: Bool = false, objectSupport: ObjectSupport = .undecided, firstID: String = "") {
+    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, stubTask: StubTask = .nothing, shardGroupIDs: [GroupID] = [], awaitedGroupIDs: [GroupID] = [], settingsRevision: Int64 = 0, copyCount: UInt64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], quotaEdition: UInt64 = 0, allotment: Allotment? = nil, mayLackLimits: Bool = false, reportedByteCount: Int64 = 0, groupID: GroupID = 0, hashRange: HashRange = 0, hasStrays: Bool = false, objectSupport: ObjectSupport = .undecided, firstID: String = "", declarations: [Declaration] = []) {
         self.number = number
         self.name = name
         self.id = id
@@ -1638,6 +1644,7 @@ public struct NamespaceRecord: ComparedByEncoding {
         self.hasStrays = hasStrays
         self.objectSupport = objectSupport
         self.firstID = firstID
+        self.declarations = declarations
     }
 }
 
@@ -1689,11 +1696,13 @@ extension NamespaceRecord: ProtobufMessage {
             hashRange: HashRange(rawValue: raw.pointee.hash_range),
             hasStrays: raw.pointee.has_strays != 0,
             objectSupport: ObjectSupport(rawValue: Int32(truncatingIfNeeded: raw.pointee.object_support.rawValue)),
-            firstID: try FieldReader.text(raw.pointee.first_id, "raftoral.engine.NamespaceRecord.first_id"))
+            firstID: try FieldReader.text(raw.pointee.first_id, "raftoral.engine.NamespaceRecord.first_id"),
+            declarations: try FieldReader.list(raw.pointee.n_declarations, raw.pointee.declarations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.NamespaceRecord.declarations") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.declarations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(720, since: mark) } }
         if !self.firstID.isEmpty { writer.text(640, self.firstID) }
         if self.objectSupport.rawValue != 0 { writer.varint(600, UInt64(truncatingIfNeeded: self.objectSupport.rawValue)) }
         if self.mayLackLimits { writer.varint(362, self.mayLackLimits ? 1 : 0) }
@@ -1985,6 +1994,133 @@ extension ExecutionCommand.ConfigureQueue: ProtobufMapped {
         if let value = self.keyLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(2, since: mark) }
         if self.kind.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.kind.rawValue)) }
+    }
+}
+
+/// Who decides a limit, a rate or a schedule.
+public struct Declaration: ComparedByEncoding {
+    /// Such as `function/export/limit` or `schedule/billing/remind`.
+    public var name: String
+    /// Empty: an operator has set the value, and no app has declared it.
+    public var app: String
+    /// That the app's workers have last agreed on. Empty: they declare none.
+    public var value: String
+    public var isOverridden: Bool
+    /// The log entry that has last changed this message.
+    public var revision: UInt64
+
+    public init(name: String = "", app: String = "", value: String = "", isOverridden: Bool = false, revision: UInt64 = 0) {
+        self.name = name
+        self.app = app
+        self.value = value
+        self.isOverridden = isOverridden
+        self.revision = revision
+    }
+}
+
+extension Declaration: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__Declaration
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__declaration__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.Declaration" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__declaration__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            name: try FieldReader.text(raw.pointee.name, "raftoral.engine.Declaration.name"),
+            app: try FieldReader.text(raw.pointee.app, "raftoral.engine.Declaration.app"),
+            value: try FieldReader.text(raw.pointee.value, "raftoral.engine.Declaration.value"),
+            isOverridden: raw.pointee.is_overridden != 0,
+            revision: raw.pointee.revision)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.revision != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.revision)) }
+        if self.isOverridden { writer.varint(4, self.isOverridden ? 1 : 0) }
+        if !self.value.isEmpty { writer.text(3, self.value) }
+        if !self.app.isEmpty { writer.text(2, self.app) }
+        if !self.name.isEmpty { writer.text(1, self.name) }
+    }
+}
+
+extension ExecutionCommand {
+    /// Replaces a declaration, and with at most one of the four commands its value.
+    public struct ChangeDeclaration: Equatable, Sendable {
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var declaration: Declaration
+            @usableFromInline var configure: Optional<ExecutionCommand.ConfigureQueue>
+            @usableFromInline var create: Optional<ExecutionCommand.CreateSchedule>
+            @usableFromInline var update: Optional<ExecutionCommand.UpdateSchedule>
+            @usableFromInline var deletion: Optional<ExecutionCommand.DeleteSchedule>
+            init(declaration: Declaration, configure: ExecutionCommand.ConfigureQueue?, create: ExecutionCommand.CreateSchedule?, update: ExecutionCommand.UpdateSchedule?, deletion: ExecutionCommand.DeleteSchedule?) {
+                self.declaration = declaration
+                self.configure = configure
+                self.create = create
+                self.update = update
+                self.deletion = deletion
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        /// With the revision that it replaces. Without an app, it is forgotten.
+        @inlinable public var declaration: Declaration {
+            _read { yield _fields.declaration }
+            _modify { _own(); yield &_fields.declaration }
+        }
+        @inlinable public var configure: ExecutionCommand.ConfigureQueue? {
+            _read { yield _fields.configure }
+            _modify { _own(); yield &_fields.configure }
+        }
+        @inlinable public var create: ExecutionCommand.CreateSchedule? {
+            _read { yield _fields.create }
+            _modify { _own(); yield &_fields.create }
+        }
+        @inlinable public var update: ExecutionCommand.UpdateSchedule? {
+            _read { yield _fields.update }
+            _modify { _own(); yield &_fields.update }
+        }
+        @inlinable public var deletion: ExecutionCommand.DeleteSchedule? {
+            _read { yield _fields.deletion }
+            _modify { _own(); yield &_fields.deletion }
+        }
+
+        public init(declaration: Declaration, configure: ExecutionCommand.ConfigureQueue? = nil, create: ExecutionCommand.CreateSchedule? = nil, update: ExecutionCommand.UpdateSchedule? = nil, deletion: ExecutionCommand.DeleteSchedule? = nil) {
+            _fields = Fields(declaration: declaration, configure: configure, create: create, update: update, deletion: deletion)
+        }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(declaration: _fields.declaration, configure: _fields.configure, create: _fields.create, update: _fields.update, deletion: _fields.deletion) }
+        public static func == (one: Self, other: Self) -> Bool { FieldWriter.encode { one.write(to: &$0) } == FieldWriter.encode { other.write(to: &$0) } }
+    }
+}
+
+extension ExecutionCommand.ChangeDeclaration: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ChangeDeclaration
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__change_declaration__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            declaration: try FieldReader.messageOrBlank(raw.pointee.declaration),
+            configure: try FieldReader.message(raw.pointee.configure),
+            create: try FieldReader.message(raw.pointee.create),
+            update: try FieldReader.message(raw.pointee.update),
+            deletion: try FieldReader.message(raw.pointee.deletion))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.deletion { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.update { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.create { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.configure { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        do { let mark = writer.count; self.declaration.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 

@@ -43,6 +43,8 @@ extension Method {
         Method("/raftoral.WorkflowService/SetLimit", role: .operator_, audit: .admin, namespace: .existing, whenUnready: .leaves, target: "namespace=3 workflowType=1.1"),
         Method("/raftoral.WorkflowService/CreateLimit", role: .application, audit: .admin, namespace: .existing, whenUnready: .leaves, target: "namespace=2 workflowType=1.1"),
         Method("/raftoral.WorkflowService/CreateRate", role: .application, audit: .admin, namespace: .existing, whenUnready: .leaves, target: "namespace=1 taskQueue=2"),
+        Method("/raftoral.WorkflowService/Declare", role: .application, audit: .work, namespace: .existing, node: .leader, whenUnready: .leaves, target: "namespace=1"),
+        Method("/raftoral.WorkflowService/LiftOverride", role: .operator_, audit: .admin, namespace: .existing, whenUnready: .leaves, target: "namespace=1"),
         Method("/raftoral.WorkflowService/ListLimits", role: .reader, audit: .none, namespace: .existing, whenUnready: .leaves, target: "namespace=1"),
         Method("/raftoral.WorkflowService/SetNamespaceLimits", role: .admin, audit: .admin, namespace: .cluster, group: .namespace, whenUnready: .leaves, target: "namespace=1"),
         Method("/raftoral.WorkflowService/GetNamespaceUsage", role: .reader, audit: .none, namespace: .existing, whenUnready: .leaves, isExempt: true, target: "namespace=1"),

@@ -58,6 +58,8 @@ public enum WaitReason: ProtobufEnum {
     case terminated
     /// A namespace that refuses starts, because it has reached a quota.
     case quota
+    /// A limit, a rate or a schedule that differs from the code; `cause` has its name.
+    case overridden
     /// Keys of objects whose holder is stuck, or whose calls wait for long.
     case keyBlocked
     /// Waiting normally.
@@ -110,6 +112,7 @@ public enum WaitReason: ProtobufEnum {
         case 155: self = .nearLimit
         case 156: self = .terminated
         case 157: self = .quota
+        case 158: self = .overridden
         case 160: self = .held
         case 161: self = .`import`
         case 170: self = .otherShard
@@ -154,6 +157,7 @@ public enum WaitReason: ProtobufEnum {
         case .nearLimit: 155
         case .terminated: 156
         case .quota: 157
+        case .overridden: 158
         case .held: 160
         case .`import`: 161
         case .otherShard: 170

@@ -4825,6 +4825,224 @@ extension CreateRateResponse: ProtobufMessage {
     }
 }
 
+/// A limit of a workflow type, or a limit or a rate of a task queue's activities. It has one of the two names.
+public struct DeclaredLimit: WireMessage {
+    public var type: String
+    public var taskQueue: String
+    public var isRate: Bool
+    public var perKey: Bool
+    public var value: Double
+
+    public init(type: String = "", taskQueue: String = "", isRate: Bool = false, perKey: Bool = false, value: Double = 0) {
+        self.type = type
+        self.taskQueue = taskQueue
+        self.isRate = isRate
+        self.perKey = perKey
+        self.value = value
+    }
+}
+
+extension DeclaredLimit: ProtobufMessage {
+    public typealias Raw = Raftoral__DeclaredLimit
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__declared_limit__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DeclaredLimit" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__declared_limit__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            type: try FieldReader.text(raw.pointee.workflow_type, "raftoral.DeclaredLimit.workflow_type"),
+            taskQueue: try FieldReader.text(raw.pointee.task_queue, "raftoral.DeclaredLimit.task_queue"),
+            isRate: raw.pointee.is_rate != 0,
+            perKey: raw.pointee.per_key != 0,
+            value: raw.pointee.value)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.value != 0 { writer.fixed64(5, self.value.bitPattern) }
+        if self.perKey { writer.varint(4, self.perKey ? 1 : 0) }
+        if self.isRate { writer.varint(3, self.isRate ? 1 : 0) }
+        if !self.taskQueue.isEmpty { writer.text(2, self.taskQueue) }
+        if !self.type.isEmpty { writer.text(1, self.type) }
+    }
+}
+
+public struct DeclareRequest: WireMessage {
+    /// Empty: default.
+    public var namespace: String
+    /// The task queue of its functions.
+    public var app: String
+    /// As in the polls of the worker.
+    public var identity: String
+    /// Names the worker's process. Empty: the caller only adds, and has no say in changes.
+    public var workerKey: String
+    public var stepQueues: [String]
+    public var limits: [DeclaredLimit]
+    /// Each is a CreateScheduleRequest of Temporal's API, whose id begins with the app and a slash.
+    public var schedules: [[UInt8]]
+
+    public init(namespace: String = "", app: String = "", identity: String = "", workerKey: String = "", stepQueues: [String] = [], limits: [DeclaredLimit] = [], schedules: [[UInt8]] = []) {
+        self.namespace = namespace
+        self.app = app
+        self.identity = identity
+        self.workerKey = workerKey
+        self.stepQueues = stepQueues
+        self.limits = limits
+        self.schedules = schedules
+    }
+}
+
+extension DeclareRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__DeclareRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__declare_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DeclareRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__declare_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.DeclareRequest.namespace"),
+            app: try FieldReader.text(raw.pointee.app, "raftoral.DeclareRequest.app"),
+            identity: try FieldReader.text(raw.pointee.identity, "raftoral.DeclareRequest.identity"),
+            workerKey: try FieldReader.text(raw.pointee.worker_key, "raftoral.DeclareRequest.worker_key"),
+            stepQueues: try FieldReader.list(raw.pointee.n_step_queues, raw.pointee.step_queues) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.DeclareRequest.step_queues") },
+            limits: try FieldReader.list(raw.pointee.n_limits, raw.pointee.limits) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.DeclareRequest.limits") },
+            schedules: try FieldReader.list(raw.pointee.n_schedules, raw.pointee.schedules) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.schedules.reversed() { writer.bytes(7, element) }
+        for element in self.limits.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
+        for element in self.stepQueues.reversed() { writer.text(5, element) }
+        if !self.workerKey.isEmpty { writer.text(4, self.workerKey) }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if !self.app.isEmpty { writer.text(2, self.app) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct DeclareResponse: WireMessage {
+    /// A worker calls again after this time.
+    public var repeatMilliseconds: UInt32
+    /// For the worker's log: what this call has changed.
+    public var changes: [String]
+    /// Likewise: where the cluster differs from the code, and why.
+    public var differences: [String]
+
+    public init(repeatMilliseconds: UInt32 = 0, changes: [String] = [], differences: [String] = []) {
+        self.repeatMilliseconds = repeatMilliseconds
+        self.changes = changes
+        self.differences = differences
+    }
+}
+
+extension DeclareResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__DeclareResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__declare_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DeclareResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__declare_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            repeatMilliseconds: raw.pointee.repeat_milliseconds,
+            changes: try FieldReader.list(raw.pointee.n_changes, raw.pointee.changes) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.DeclareResponse.changes") },
+            differences: try FieldReader.list(raw.pointee.n_differences, raw.pointee.differences) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.DeclareResponse.differences") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.differences.reversed() { writer.text(3, element) }
+        for element in self.changes.reversed() { writer.text(2, element) }
+        if self.repeatMilliseconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.repeatMilliseconds)) }
+    }
+}
+
+public struct LiftOverrideRequest: WireMessage {
+    /// Empty: default.
+    public var namespace: String
+    /// As the status shows it, such as `function/export/limit`.
+    public var name: String
+
+    public init(namespace: String = "", name: String = "") {
+        self.namespace = namespace
+        self.name = name
+    }
+}
+
+extension LiftOverrideRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__LiftOverrideRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__lift_override_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.LiftOverrideRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__lift_override_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.LiftOverrideRequest.namespace"),
+            name: try FieldReader.text(raw.pointee.name, "raftoral.LiftOverrideRequest.name"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.name.isEmpty { writer.text(2, self.name) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct LiftOverrideResponse: WireMessage {
+    public init() {
+    }
+}
+
+extension LiftOverrideResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__LiftOverrideResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__lift_override_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.LiftOverrideResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__lift_override_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+    }
+}
+
 public struct SetNamespaceLimitsRequest: WireMessage {
     /// Empty: default.
     public var namespace: String
@@ -7729,6 +7947,8 @@ public enum WorkflowServicePath {
     public static let setLimit = "/raftoral.WorkflowService/SetLimit"
     public static let createLimit = "/raftoral.WorkflowService/CreateLimit"
     public static let createRate = "/raftoral.WorkflowService/CreateRate"
+    public static let declare = "/raftoral.WorkflowService/Declare"
+    public static let liftOverride = "/raftoral.WorkflowService/LiftOverride"
     public static let listLimits = "/raftoral.WorkflowService/ListLimits"
     public static let setNamespaceLimits = "/raftoral.WorkflowService/SetNamespaceLimits"
     public static let getNamespaceUsage = "/raftoral.WorkflowService/GetNamespaceUsage"
@@ -7816,6 +8036,18 @@ extension CreateLimitRequest: MethodRequest {
 extension CreateRateRequest: MethodRequest {
     package typealias Answer = CreateRateResponse
     package static var methodPath: String { WorkflowServicePath.createRate }
+    package var requestedNamespace: String { namespace }
+}
+
+extension DeclareRequest: MethodRequest {
+    package typealias Answer = DeclareResponse
+    package static var methodPath: String { WorkflowServicePath.declare }
+    package var requestedNamespace: String { namespace }
+}
+
+extension LiftOverrideRequest: MethodRequest {
+    package typealias Answer = LiftOverrideResponse
+    package static var methodPath: String { WorkflowServicePath.liftOverride }
     package var requestedNamespace: String { namespace }
 }
 

@@ -312,6 +312,7 @@ WAIT_REASON_RUNS_FAIL: Final = 154
 WAIT_REASON_NEAR_LIMIT: Final = 155
 WAIT_REASON_TERMINATED: Final = 156
 WAIT_REASON_QUOTA: Final = 157
+WAIT_REASON_OVERRIDDEN: Final = 158
 WAIT_REASON_KEY_BLOCKED: Final = 601
 WAIT_REASON_QUEUED: Final = 6
 WAIT_REASON_WORKFLOW_TASK: Final = 7
@@ -2869,6 +2870,30 @@ class CreateRateRequest(_Base):
 class CreateRateResponse(_Base):
     def __init__(self) -> None: ...
 
+class DeclaredLimit(_Base):
+    workflow_type: str
+    task_queue: str
+    is_rate: bool
+    per_key: bool
+    value: float
+    def __init__(self, *, workflow_type: str | None = ..., task_queue: str | None = ..., is_rate: bool | None = ..., per_key: bool | None = ..., value: float | None = ...) -> None: ...
+
+class DeclareRequest(_Base):
+    namespace: str
+    app: str
+    identity: str
+    worker_key: str
+    step_queues: Final[RepeatedScalarFieldContainer[str]]
+    limits: Final[RepeatedCompositeFieldContainer[DeclaredLimit]]
+    schedules: Final[RepeatedCompositeFieldContainer[CreateScheduleRequest]]
+    def __init__(self, *, namespace: str | None = ..., app: str | None = ..., identity: str | None = ..., worker_key: str | None = ..., step_queues: Iterable[str] | None = ..., limits: Iterable[DeclaredLimit | _Fields] | None = ..., schedules: Iterable[CreateScheduleRequest | _Fields] | None = ...) -> None: ...
+
+class DeclareResponse(_Base):
+    repeat_milliseconds: int
+    changes: Final[RepeatedScalarFieldContainer[str]]
+    differences: Final[RepeatedScalarFieldContainer[str]]
+    def __init__(self, *, repeat_milliseconds: int | None = ..., changes: Iterable[str] | None = ..., differences: Iterable[str] | None = ...) -> None: ...
+
 class GetWorkerLimitsRequest(_Base):
     namespace: str
     def __init__(self, *, namespace: str | None = ...) -> None: ...
@@ -3085,6 +3110,7 @@ UpdateTaskQueueConfig: Final[Method[UpdateTaskQueueConfigRequest, UpdateTaskQueu
 SetLimit: Final[Method[SetLimitRequest, SetLimitResponse]]
 CreateLimit: Final[Method[CreateLimitRequest, CreateLimitResponse]]
 CreateRate: Final[Method[CreateRateRequest, CreateRateResponse]]
+Declare: Final[Method[DeclareRequest, DeclareResponse]]
 GetWorkerLimits: Final[Method[GetWorkerLimitsRequest, GetWorkerLimitsResponse]]
 ListLimits: Final[Method[ListLimitsRequest, ListLimitsResponse]]
 GetWaits: Final[Method[GetWaitsRequest, GetWaitsResponse]]

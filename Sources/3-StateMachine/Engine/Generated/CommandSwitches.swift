@@ -101,6 +101,7 @@ extension ExecutionCommand {
         case .grantKey(let command): type(of: command).requiredLevel
         case .deleteObject(let command): type(of: command).requiredLevel
         case .decideObjects(let command): type(of: command).requiredLevel
+        case .changeDeclaration(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -199,6 +200,7 @@ extension ExecutionCommand {
         case .grantKey(let command): command.runTarget
         case .deleteObject(let command): command.runTarget
         case .decideObjects(let command): command.runTarget
+        case .changeDeclaration(let command): command.runTarget
         }
     }
     var needsNamespace: Bool {
@@ -297,6 +299,7 @@ extension ExecutionCommand {
         case .grantKey(let command): command.needsNamespace
         case .deleteObject(let command): command.needsNamespace
         case .decideObjects(let command): command.needsNamespace
+        case .changeDeclaration(let command): command.needsNamespace
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -395,6 +398,7 @@ extension ExecutionCommand {
         case .grantKey(let command): command.receivers(from: run)
         case .deleteObject(let command): command.receivers(from: run)
         case .decideObjects(let command): command.receivers(from: run)
+        case .changeDeclaration(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -493,6 +497,7 @@ extension ExecutionCommand {
         case .grantKey(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .deleteObject(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .decideObjects(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .changeDeclaration(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -591,6 +596,7 @@ extension ExecutionCommand {
         case .grantKey(let command): command.expectedTasks
         case .deleteObject(let command): command.expectedTasks
         case .decideObjects(let command): command.expectedTasks
+        case .changeDeclaration(let command): command.expectedTasks
         }
     }
     package var traits: CommandTraits {
@@ -689,6 +695,7 @@ extension ExecutionCommand {
         case .grantKey(let command): command.traits
         case .deleteObject(let command): command.traits
         case .decideObjects(let command): command.traits
+        case .changeDeclaration(let command): command.traits
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -787,6 +794,7 @@ extension ExecutionCommand {
         case .grantKey(let command): try command.apply(in: engine, &change)
         case .deleteObject(let command): try command.apply(in: engine, &change)
         case .decideObjects(let command): try command.apply(in: engine, &change)
+        case .changeDeclaration(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil, followsTimeGap: Bool = false) -> Self {
@@ -1070,5 +1078,8 @@ extension ExecutionCommand {
     }
     @inlinable package static func decideObjects(isEnabled: Bool = false) -> Self {
         .decideObjects(.init(isEnabled: isEnabled))
+    }
+    @inlinable package static func changeDeclaration(declaration: Declaration, configure: ExecutionCommand.ConfigureQueue? = nil, create: ExecutionCommand.CreateSchedule? = nil, update: ExecutionCommand.UpdateSchedule? = nil, deletion: ExecutionCommand.DeleteSchedule? = nil) -> Self {
+        .changeDeclaration(.init(declaration: declaration, configure: configure, create: create, update: update, deletion: deletion))
     }
 }

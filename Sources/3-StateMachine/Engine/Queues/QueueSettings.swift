@@ -97,6 +97,19 @@ extension Namespace {
 
 extension ExecutionCommand.ConfigureQueue: RulesLevelCommand, RunlessCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        if onlyCreates, declarations.contains(where: { engine.scope.declaration($0.name)?.isOverridden == true }) {
+            return .done
+        }
+        let result = try configure(in: engine, &change)
+        for (name, isSet) in declarations where !onlyCreates {
+            engine.noteOverride(of: name, isKeptWithoutApp: isSet, at: change.index)
+        }
+        return result
+    }
+
+    private func configure(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection)
+        -> ExecutionResult
+    {
         let name = request.taskQueue
         let old = engine.scope.settings(kind, name) ?? QueueSettings(kind: kind, name: name, config: .init())
         if onlyCreates, old.hasSetting(of: self) { return .done }

@@ -18,6 +18,7 @@ struct Finding: Sendable {
         (.terminated, "workflow was terminated at a limit", "workflows were terminated at a limit"),
         (.runsFail, "run has failed recently", "runs have failed recently"),
         (.nearLimit, "workflow is near a limit", "workflows are near a limit"),
+        (.overridden, "override differs from the code", "overrides differ from the code"),
     ]
 
     var problem: WorkflowProblem

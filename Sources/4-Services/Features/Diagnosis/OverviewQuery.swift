@@ -20,7 +20,8 @@ struct OverviewQuery: Sendable {
         summarized = others == nil ? nil : Dictionary(uniqueKeysWithValues: all.map { ($0.number, $0.name) })
         expiries = Dictionary(
             uniqueKeysWithValues: all.map { ($0.number, $0.expiry(at: workflows.engine.newestMilliseconds)) })
-        findings = all.compactMap(Finding.init(quotaOf:)) + all.compactMap(Finding.init(importOf:))
+        let overrides = all.flatMap { Finding.overrides(in: $0, workflows.engine[Schedules.self]) }
+        findings = all.compactMap(Finding.init(quotaOf:)) + all.compactMap(Finding.init(importOf:)) + overrides
         (schedules, group) = (workflows.scheduleTroubles, workflows.group.id)
     }
 

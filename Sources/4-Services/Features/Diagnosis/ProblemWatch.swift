@@ -138,6 +138,7 @@ extension WorkflowProblem {
         case .callbackLost: return ("callbacks were given up", "callbacks that were given up are no problem any more")
         case .quota: return ("a namespace has reached a quota", "a namespace is below its quota again")
         case .import: return ("an import is unfinished", "an import has ended")
+        case .overridden: return ("an override differs from the code", "an override no longer differs from the code")
         case .runsFail: return ("many runs fail", "few runs fail again")
         case .nearLimit: return ("workflows are near a limit", "workflows are no longer near a limit")
         default: break

@@ -110,13 +110,10 @@ package struct QueueCalls: FeatureCalls {
     }
 
     func createRate(_ call: any ServiceCall, _ request: CreateRateRequest) {
-        let rate = Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate(
-            rateLimit: .init(requestsPerSecond: Float(request.tasksPerSecond)))
-        let update = Temporal.UpdateTaskQueueConfigRequest(
-            taskQueue: request.taskQueue, taskQueueType: .activity, updateQueueRateLimit: request.perKey ? nil : rate,
-            updateFairnessKeyRateLimitDefault: request.perKey ? rate : nil)
-        guard call.accept(unless: Validation.queue(request.taskQueue) ?? update.problem) else { return }
-        let command = ExecutionCommand.ConfigureQueue(kind: .activity, request: update, onlyCreates: true)
+        var command = ExecutionCommand.ConfigureQueue(
+            rate: request.tasksPerSecond, of: request.taskQueue, isPerKey: request.perKey)
+        guard call.accept(unless: Validation.queue(request.taskQueue) ?? command.request.problem) else { return }
+        command.onlyCreates = true
         workflows.changeSettings(.configureQueue(command), in: request.namespaceName, for: call)
     }
 
@@ -161,8 +158,20 @@ extension Namespace {
     }
 }
 
+extension ExecutionCommand.ConfigureQueue {
+    /// - Parameter rate: in tasks per second. Nil removes it.
+    init(rate: Double?, of queue: String, isPerKey: Bool) {
+        let update = Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate(
+            rateLimit: rate.map { .init(requestsPerSecond: Float($0)) })
+        let request = Temporal.UpdateTaskQueueConfigRequest(
+            taskQueue: queue, taskQueueType: .activity, updateQueueRateLimit: isPerKey ? nil : update,
+            updateFairnessKeyRateLimitDefault: isPerKey ? update : nil)
+        self.init(kind: .activity, request: request)
+    }
+}
+
 extension RunningLimit {
-    fileprivate func command(removes: Bool) -> ExecutionCommand.ConfigureQueue {
+    func command(removes: Bool) -> ExecutionCommand.ConfigureQueue {
         let update = Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate(
             concurrencyLimit: removes ? nil : .init(concurrentTasks: Int32(clamping: count)))
         let isPerKey = perKey || !attribute.isEmpty
@@ -172,7 +181,7 @@ extension RunningLimit {
             keyLimit: isPerKey ? update : nil, attribute: attribute)
     }
 
-    fileprivate var problem: String? {
+    var problem: String? {
         if type.isEmpty == taskQueue.isEmpty { return "a limit needs either a workflow type or a task queue" }
         if !attribute.isEmpty, type.isEmpty {
             return "only a limit of a workflow type can be for each value of an attribute"

@@ -126,7 +126,7 @@ struct ScheduleCalls {
     }
 
     /// Checks the schedule, fills in its defaults, and runs `body` once the group knows its time zone.
-    private func prepare(
+    func prepare(
         _ schedule: Temporal.Schedule?, id: String, _ memo: Temporal.Memo?, _ attributes: Temporal.SearchAttributes?,
         in namespace: String, for call: any ServiceCall,
         _ body: @escaping (ScheduleDefinition, Temporal.SchedulePolicies, Temporal.ScheduleState) -> Void

@@ -11,9 +11,15 @@ extension Schedules: Scheduler {
         _ command: ScheduleChange, _ entry: ScheduleEntry, in engine: ExecutionMachine,
         perform: (ExecutionCommand) -> ExecutionResult
     ) throws(ExecutionRejection) {
+        func noteOverride(of id: String) {
+            engine.noteOverride(of: Declaration.name(ofSchedule: id), isKeptWithoutApp: false, at: entry.index)
+        }
         switch command {
         case .createSchedule(let creation): try apply(creation, entry, engine)
-        case .updateSchedule(let update): try apply(update, entry, engine)
+        case .updateSchedule(let update):
+            let before = try find(update.scheduleID, entry).declaredValue
+            try apply(update, entry, engine)
+            if try find(update.scheduleID, entry).declaredValue != before { noteOverride(of: update.scheduleID) }
         case .patchSchedule(let patch):
             var schedule = try find(patch.scheduleID, entry)
             guard schedule.progress.remember(patch.requestID) else { return }
@@ -24,7 +30,9 @@ extension Schedules: Scheduler {
             schedule.progress.settle(at: entry.milliseconds, rules)
             save(schedule, takenCount: times.takenCount)
         case .importSchedule(let moved): try apply(moved, entry, engine)
-        case .deleteSchedule(let deletion): remove(try find(deletion.scheduleID, entry))
+        case .deleteSchedule(let deletion):
+            remove(try find(deletion.scheduleID, entry))
+            noteOverride(of: deletion.scheduleID)
         case .advanceSchedule(let advance): try apply(advance, entry, engine, perform)
         case .timeZone(let zone): try learn(zone.rules, at: entry.milliseconds, engine)
         }

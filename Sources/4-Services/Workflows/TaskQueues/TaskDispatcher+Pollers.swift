@@ -23,6 +23,18 @@ extension TaskDispatcher {
         versions(of: key).contains { isPolled($0.key, within: .milliseconds(Self.workerlessMilliseconds)) }
     }
 
+    /// The workers of any version that have lately polled these queues for workflow tasks or activities, and have not shut down.
+    package func identities(polling names: [String], in namespace: Namespace.Number) -> [String] {
+        let keys = names.flatMap { name in
+            [TaskQueueKey.Kind.workflow, .activity].map { TaskQueueKey(namespace, name: name, kind: $0) }
+        }
+        let oldest = now - min(now, .milliseconds(Self.workerlessMilliseconds))
+        return keys.flatMap { versions(of: $0) }.flatMap { queue in
+            queue.forgetPollers(before: now - min(now, Self.pollerMemory))
+            return queue.identities.filter { $0.value.time >= oldest }.map(\.key.text)
+        }
+    }
+
     func pollers(detailing namespace: Namespace.Number?) -> GetPollersResponse {
         let (span, milliseconds) = (Nanoseconds.milliseconds(Self.workerlessMilliseconds), group.milliseconds)
         var response = GetPollersResponse(isComplete: knowsPollers, nowMilliseconds: milliseconds)

@@ -111,6 +111,8 @@ extension Action {
         let before = await count()
         await clients.write(CreateLimitRequest(limit: .init(taskQueue: queue, count: UInt32(step.number))), step)
         await clients.write(CreateRateRequest(taskQueue: queue, tasksPerSecond: Double(step.number)), step)
+        let limit = DeclaredLimit(taskQueue: queue, value: Double(step.number))
+        await clients.write(DeclareRequest(app: "declaring", limits: [limit]), step)
         if let before, let after = await count(), after != before, era == clients.outside.era {
             clients.auditor.report(.limitsHold, "\(step.tag) has changed a limit from \(before) to \(after)")
         }

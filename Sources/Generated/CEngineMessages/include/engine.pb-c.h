@@ -57,6 +57,8 @@ typedef struct Raftoral__Engine__ExpireRuns Raftoral__Engine__ExpireRuns;
 typedef struct Raftoral__Engine__RunLimits Raftoral__Engine__RunLimits;
 typedef struct Raftoral__Engine__QueueSettings Raftoral__Engine__QueueSettings;
 typedef struct Raftoral__Engine__ConfigureQueue Raftoral__Engine__ConfigureQueue;
+typedef struct Raftoral__Engine__Declaration Raftoral__Engine__Declaration;
+typedef struct Raftoral__Engine__ChangeDeclaration Raftoral__Engine__ChangeDeclaration;
 typedef struct Raftoral__Engine__Slot Raftoral__Engine__Slot;
 typedef struct Raftoral__Engine__LingeringAttempt Raftoral__Engine__LingeringAttempt;
 typedef struct Raftoral__Engine__SlotLoan Raftoral__Engine__SlotLoan;
@@ -381,7 +383,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_FINISH_STEP = 580,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_GRANT_KEY = 600,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_OBJECT = 601,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DECIDE_OBJECTS = 609
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DECIDE_OBJECTS = 609,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CHANGE_DECLARATION = 720
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -671,6 +674,10 @@ struct  Raftoral__Engine__ExecutionCommand
     Raftoral__Engine__GrantKey *grant_key;
     Raftoral__Engine__DeleteObject *delete_object;
     Raftoral__Engine__DecideObjects *decide_objects;
+    /*
+     * from protocol level 11 on
+     */
+    Raftoral__Engine__ChangeDeclaration *change_declaration;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -1275,6 +1282,11 @@ struct  Raftoral__Engine__NamespaceRecord
    * from protocol level 11 on: the id that `default` had before its first restore
    */
   char *first_id;
+  /*
+   * likewise; in the order of their names. Only those of the home count
+   */
+  size_t n_declarations;
+  Raftoral__Engine__Declaration **declarations;
   Raftoral__Engine__NamespaceRecord__ColdBoxCase cold_box_case;
   union {
     Raftoral__Engine__ColdStorage *cold_storage;
@@ -1282,7 +1294,7 @@ struct  Raftoral__Engine__NamespaceRecord
 };
 #define RAFTORAL__ENGINE__NAMESPACE_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__namespace_record__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_NOTHING, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL, 0, 0, 0, 0, 0, RAFTORAL__ENGINE__OBJECT_SUPPORT__OBJECT_SUPPORT_UNDECIDED, (char *)protobuf_c_empty_string, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_NOTHING, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL, 0, 0, 0, 0, 0, RAFTORAL__ENGINE__OBJECT_SUPPORT__OBJECT_SUPPORT_UNDECIDED, (char *)protobuf_c_empty_string, 0,NULL, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
 
 
 /*
@@ -1395,6 +1407,55 @@ struct  Raftoral__Engine__ConfigureQueue
 #define RAFTORAL__ENGINE__CONFIGURE_QUEUE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__configure_queue__descriptor) \
     , RAFTORAL__ENGINE__QUEUE_KIND__QUEUE_KIND_WORKFLOW, NULL, NULL, (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * Who decides a limit, a rate or a schedule.
+ */
+struct  Raftoral__Engine__Declaration
+{
+  ProtobufCMessage base;
+  /*
+   * such as `function/export/limit` or `schedule/billing/remind`
+   */
+  char *name;
+  /*
+   * empty: an operator has set the value, and no app has declared it
+   */
+  char *app;
+  /*
+   * that the app's workers have last agreed on. Empty: they declare none
+   */
+  char *value;
+  protobuf_c_boolean is_overridden;
+  /*
+   * the log entry that has last changed this message
+   */
+  uint64_t revision;
+};
+#define RAFTORAL__ENGINE__DECLARATION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__declaration__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+/*
+ * Replaces a declaration, and with at most one of the four commands its value.
+ */
+struct  Raftoral__Engine__ChangeDeclaration
+{
+  ProtobufCMessage base;
+  /*
+   * with the revision that it replaces. Without an app, it is forgotten
+   */
+  Raftoral__Engine__Declaration *declaration;
+  Raftoral__Engine__ConfigureQueue *configure;
+  Raftoral__Engine__CreateSchedule *create;
+  Raftoral__Engine__UpdateSchedule *update;
+  Raftoral__Engine__DeleteSchedule *deletion;
+};
+#define RAFTORAL__ENGINE__CHANGE_DECLARATION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__change_declaration__descriptor) \
+    , NULL, NULL, NULL, NULL, NULL }
 
 
 /*
@@ -4981,6 +5042,44 @@ Raftoral__Engine__ConfigureQueue *
 void   raftoral__engine__configure_queue__free_unpacked
                      (Raftoral__Engine__ConfigureQueue *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__Declaration methods */
+void   raftoral__engine__declaration__init
+                     (Raftoral__Engine__Declaration         *message);
+size_t raftoral__engine__declaration__get_packed_size
+                     (const Raftoral__Engine__Declaration   *message);
+size_t raftoral__engine__declaration__pack
+                     (const Raftoral__Engine__Declaration   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__declaration__pack_to_buffer
+                     (const Raftoral__Engine__Declaration   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__Declaration *
+       raftoral__engine__declaration__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__declaration__free_unpacked
+                     (Raftoral__Engine__Declaration *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ChangeDeclaration methods */
+void   raftoral__engine__change_declaration__init
+                     (Raftoral__Engine__ChangeDeclaration         *message);
+size_t raftoral__engine__change_declaration__get_packed_size
+                     (const Raftoral__Engine__ChangeDeclaration   *message);
+size_t raftoral__engine__change_declaration__pack
+                     (const Raftoral__Engine__ChangeDeclaration   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__change_declaration__pack_to_buffer
+                     (const Raftoral__Engine__ChangeDeclaration   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ChangeDeclaration *
+       raftoral__engine__change_declaration__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__change_declaration__free_unpacked
+                     (Raftoral__Engine__ChangeDeclaration *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Slot methods */
 void   raftoral__engine__slot__init
                      (Raftoral__Engine__Slot         *message);
@@ -7185,6 +7284,12 @@ typedef void (*Raftoral__Engine__QueueSettings_Closure)
 typedef void (*Raftoral__Engine__ConfigureQueue_Closure)
                  (const Raftoral__Engine__ConfigureQueue *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__Declaration_Closure)
+                 (const Raftoral__Engine__Declaration *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__ChangeDeclaration_Closure)
+                 (const Raftoral__Engine__ChangeDeclaration *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__Slot_Closure)
                  (const Raftoral__Engine__Slot *message,
                   void *closure_data);
@@ -7573,6 +7678,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__expire_runs__descripto
 extern const ProtobufCMessageDescriptor raftoral__engine__run_limits__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__queue_settings__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__configure_queue__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__declaration__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__change_declaration__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__slot__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__lingering_attempt__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__slot_loan__descriptor;

@@ -186,6 +186,10 @@ typedef enum _Raftoral__WaitReason {
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_QUOTA = 157,
   /*
+   * a limit, a rate or a schedule that differs from the code; `cause` has its name
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_OVERRIDDEN = 158,
+  /*
    * keys of objects whose holder is stuck, or whose calls wait for long
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_KEY_BLOCKED = 601,

@@ -118,6 +118,11 @@ typedef struct Raftoral__CreateLimitRequest Raftoral__CreateLimitRequest;
 typedef struct Raftoral__CreateLimitResponse Raftoral__CreateLimitResponse;
 typedef struct Raftoral__CreateRateRequest Raftoral__CreateRateRequest;
 typedef struct Raftoral__CreateRateResponse Raftoral__CreateRateResponse;
+typedef struct Raftoral__DeclaredLimit Raftoral__DeclaredLimit;
+typedef struct Raftoral__DeclareRequest Raftoral__DeclareRequest;
+typedef struct Raftoral__DeclareResponse Raftoral__DeclareResponse;
+typedef struct Raftoral__LiftOverrideRequest Raftoral__LiftOverrideRequest;
+typedef struct Raftoral__LiftOverrideResponse Raftoral__LiftOverrideResponse;
 typedef struct Raftoral__SetNamespaceLimitsRequest Raftoral__SetNamespaceLimitsRequest;
 typedef struct Raftoral__SetNamespaceLimitsRequest__LimitsEntry Raftoral__SetNamespaceLimitsRequest__LimitsEntry;
 typedef struct Raftoral__SetNamespaceLimitsResponse Raftoral__SetNamespaceLimitsResponse;
@@ -2680,6 +2685,106 @@ struct  Raftoral__CreateRateResponse
 };
 #define RAFTORAL__CREATE_RATE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__create_rate_response__descriptor) \
+     }
+
+
+/*
+ * A limit of a workflow type, or a limit or a rate of a task queue's activities. It has one of the two names.
+ */
+struct  Raftoral__DeclaredLimit
+{
+  ProtobufCMessage base;
+  char *workflow_type;
+  char *task_queue;
+  protobuf_c_boolean is_rate;
+  protobuf_c_boolean per_key;
+  double value;
+};
+#define RAFTORAL__DECLARED_LIMIT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__declared_limit__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
+
+
+struct  Raftoral__DeclareRequest
+{
+  ProtobufCMessage base;
+  /*
+   * empty: default
+   */
+  char *namespace_;
+  /*
+   * the task queue of its functions
+   */
+  char *app;
+  /*
+   * as in the polls of the worker
+   */
+  char *identity;
+  /*
+   * names the worker's process. Empty: the caller only adds, and has no say in changes
+   */
+  char *worker_key;
+  size_t n_step_queues;
+  char **step_queues;
+  size_t n_limits;
+  Raftoral__DeclaredLimit **limits;
+  /*
+   * Each is a CreateScheduleRequest of Temporal's API, whose id begins with the app and a slash.
+   */
+  size_t n_schedules;
+  ProtobufCBinaryData *schedules;
+};
+#define RAFTORAL__DECLARE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__declare_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL }
+
+
+struct  Raftoral__DeclareResponse
+{
+  ProtobufCMessage base;
+  /*
+   * a worker calls again after this time
+   */
+  uint32_t repeat_milliseconds;
+  /*
+   * for the worker's log: what this call has changed
+   */
+  size_t n_changes;
+  char **changes;
+  /*
+   * likewise: where the cluster differs from the code, and why
+   */
+  size_t n_differences;
+  char **differences;
+};
+#define RAFTORAL__DECLARE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__declare_response__descriptor) \
+    , 0, 0,NULL, 0,NULL }
+
+
+struct  Raftoral__LiftOverrideRequest
+{
+  ProtobufCMessage base;
+  /*
+   * empty: default
+   */
+  char *namespace_;
+  /*
+   * as the status shows it, such as `function/export/limit`
+   */
+  char *name;
+};
+#define RAFTORAL__LIFT_OVERRIDE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__lift_override_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__LiftOverrideResponse
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__LIFT_OVERRIDE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__lift_override_response__descriptor) \
      }
 
 
@@ -5868,6 +5973,101 @@ Raftoral__CreateRateResponse *
 void   raftoral__create_rate_response__free_unpacked
                      (Raftoral__CreateRateResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__DeclaredLimit methods */
+void   raftoral__declared_limit__init
+                     (Raftoral__DeclaredLimit         *message);
+size_t raftoral__declared_limit__get_packed_size
+                     (const Raftoral__DeclaredLimit   *message);
+size_t raftoral__declared_limit__pack
+                     (const Raftoral__DeclaredLimit   *message,
+                      uint8_t             *out);
+size_t raftoral__declared_limit__pack_to_buffer
+                     (const Raftoral__DeclaredLimit   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__DeclaredLimit *
+       raftoral__declared_limit__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__declared_limit__free_unpacked
+                     (Raftoral__DeclaredLimit *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__DeclareRequest methods */
+void   raftoral__declare_request__init
+                     (Raftoral__DeclareRequest         *message);
+size_t raftoral__declare_request__get_packed_size
+                     (const Raftoral__DeclareRequest   *message);
+size_t raftoral__declare_request__pack
+                     (const Raftoral__DeclareRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__declare_request__pack_to_buffer
+                     (const Raftoral__DeclareRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__DeclareRequest *
+       raftoral__declare_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__declare_request__free_unpacked
+                     (Raftoral__DeclareRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__DeclareResponse methods */
+void   raftoral__declare_response__init
+                     (Raftoral__DeclareResponse         *message);
+size_t raftoral__declare_response__get_packed_size
+                     (const Raftoral__DeclareResponse   *message);
+size_t raftoral__declare_response__pack
+                     (const Raftoral__DeclareResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__declare_response__pack_to_buffer
+                     (const Raftoral__DeclareResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__DeclareResponse *
+       raftoral__declare_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__declare_response__free_unpacked
+                     (Raftoral__DeclareResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__LiftOverrideRequest methods */
+void   raftoral__lift_override_request__init
+                     (Raftoral__LiftOverrideRequest         *message);
+size_t raftoral__lift_override_request__get_packed_size
+                     (const Raftoral__LiftOverrideRequest   *message);
+size_t raftoral__lift_override_request__pack
+                     (const Raftoral__LiftOverrideRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__lift_override_request__pack_to_buffer
+                     (const Raftoral__LiftOverrideRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__LiftOverrideRequest *
+       raftoral__lift_override_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__lift_override_request__free_unpacked
+                     (Raftoral__LiftOverrideRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__LiftOverrideResponse methods */
+void   raftoral__lift_override_response__init
+                     (Raftoral__LiftOverrideResponse         *message);
+size_t raftoral__lift_override_response__get_packed_size
+                     (const Raftoral__LiftOverrideResponse   *message);
+size_t raftoral__lift_override_response__pack
+                     (const Raftoral__LiftOverrideResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__lift_override_response__pack_to_buffer
+                     (const Raftoral__LiftOverrideResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__LiftOverrideResponse *
+       raftoral__lift_override_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__lift_override_response__free_unpacked
+                     (Raftoral__LiftOverrideResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__SetNamespaceLimitsRequest__LimitsEntry methods */
 void   raftoral__set_namespace_limits_request__limits_entry__init
                      (Raftoral__SetNamespaceLimitsRequest__LimitsEntry         *message);
@@ -7382,6 +7582,21 @@ typedef void (*Raftoral__CreateRateRequest_Closure)
 typedef void (*Raftoral__CreateRateResponse_Closure)
                  (const Raftoral__CreateRateResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__DeclaredLimit_Closure)
+                 (const Raftoral__DeclaredLimit *message,
+                  void *closure_data);
+typedef void (*Raftoral__DeclareRequest_Closure)
+                 (const Raftoral__DeclareRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__DeclareResponse_Closure)
+                 (const Raftoral__DeclareResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__LiftOverrideRequest_Closure)
+                 (const Raftoral__LiftOverrideRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__LiftOverrideResponse_Closure)
+                 (const Raftoral__LiftOverrideResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__SetNamespaceLimitsRequest__LimitsEntry_Closure)
                  (const Raftoral__SetNamespaceLimitsRequest__LimitsEntry *message,
                   void *closure_data);
@@ -7868,6 +8083,14 @@ struct Raftoral__WorkflowService_Service
                       const Raftoral__CreateRateRequest *input,
                       Raftoral__CreateRateResponse_Closure closure,
                       void *closure_data);
+  void (*declare)(Raftoral__WorkflowService_Service *service,
+                  const Raftoral__DeclareRequest *input,
+                  Raftoral__DeclareResponse_Closure closure,
+                  void *closure_data);
+  void (*lift_override)(Raftoral__WorkflowService_Service *service,
+                        const Raftoral__LiftOverrideRequest *input,
+                        Raftoral__LiftOverrideResponse_Closure closure,
+                        void *closure_data);
   void (*list_limits)(Raftoral__WorkflowService_Service *service,
                       const Raftoral__ListLimitsRequest *input,
                       Raftoral__ListLimitsResponse_Closure closure,
@@ -7906,6 +8129,8 @@ void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *servic
       function_prefix__ ## set_limit,\
       function_prefix__ ## create_limit,\
       function_prefix__ ## create_rate,\
+      function_prefix__ ## declare,\
+      function_prefix__ ## lift_override,\
       function_prefix__ ## list_limits,\
       function_prefix__ ## set_namespace_limits,\
       function_prefix__ ## get_namespace_usage,\
@@ -7966,6 +8191,14 @@ void raftoral__workflow_service__create_rate(ProtobufCService *service,
                                              const Raftoral__CreateRateRequest *input,
                                              Raftoral__CreateRateResponse_Closure closure,
                                              void *closure_data);
+void raftoral__workflow_service__declare(ProtobufCService *service,
+                                         const Raftoral__DeclareRequest *input,
+                                         Raftoral__DeclareResponse_Closure closure,
+                                         void *closure_data);
+void raftoral__workflow_service__lift_override(ProtobufCService *service,
+                                               const Raftoral__LiftOverrideRequest *input,
+                                               Raftoral__LiftOverrideResponse_Closure closure,
+                                               void *closure_data);
 void raftoral__workflow_service__list_limits(ProtobufCService *service,
                                              const Raftoral__ListLimitsRequest *input,
                                              Raftoral__ListLimitsResponse_Closure closure,
@@ -8284,6 +8517,11 @@ extern const ProtobufCMessageDescriptor raftoral__create_limit_request__descript
 extern const ProtobufCMessageDescriptor raftoral__create_limit_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__create_rate_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__create_rate_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__declared_limit__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__declare_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__declare_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__lift_override_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__lift_override_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__set_namespace_limits_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__set_namespace_limits_request__limits_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__set_namespace_limits_response__descriptor;

@@ -2,6 +2,9 @@ extension Drill {
     static let ofQueues: [Drill] = [
         .client("queueConfig") { try await QueueSettingsDrill(client: $0).playConfig() },
         .client("limitList") { try await QueueSettingsDrill(client: $0).playLimits() },
+        .client("declaredDeploys") { try await DeclarationDrill(client: $0).playDeploys() },
+        .client("declaredOverrides") { try await DeclarationDrill(client: $0).playOverrides() },
+        .client("declaredUpgrade") { try await DeclarationDrill(client: $0).playUpgrade() },
         .client("queueBacklog") { try await QueueDescriptionDrill(client: $0).playBacklog() },
         .client("queuePollers") { try await QueueDescriptionDrill(client: $0).playPollers() },
         .client("queueWorkers") { try await QueueWorkerDrill(client: $0).play() },

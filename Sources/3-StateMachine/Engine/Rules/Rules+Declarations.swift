@@ -1,0 +1,5 @@
+// Level 11: limits, rates and schedules follow the code of their apps.
+extension Rules {
+    /// A change by hand is noted as an override, and no creation undoes it. Before: a creation brought a removed limit back.
+    package var notesOverrides: Bool { isLevel11 }
+}

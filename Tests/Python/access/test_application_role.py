@@ -14,9 +14,9 @@ from support.temporal_player import Player
 ALLOWED = """StartWorkflow StartWorkflowExecution SignalWithStartWorkflowExecution SignalWorkflow SignalWorkflowExecution UpdateWorkflow
     UpdateWorkflowExecution PollWorkflowExecutionUpdate ExecuteMultiOperation CancelWorkflow RequestCancelWorkflowExecution
     DescribeWorkflowExecution ListWorkflowExecutions GetPausedSteps CreateSchedule UpdateSchedule PatchSchedule DeleteSchedule CreateLimit
-    CreateRate"""
+    CreateRate Declare"""
 REFUSED = """AnswerStep StartBatchAnswer UnpauseActivity ResetActivity ResetWorkflowExecution RepairRun DeleteWorkflow DeleteWorkflowExecution
-    TerminateWorkflowExecution StartBatchOperation StartBatchRepair SetLimit UpdateTaskQueueConfig PollActivityTaskQueue UpdateNamespace"""
+    TerminateWorkflowExecution StartBatchOperation StartBatchRepair SetLimit LiftOverride UpdateTaskQueueConfig PollActivityTaskQueue UpdateNamespace"""
 
 
 def test_it_starts_and_declares_but_changes_nothing_that_an_operator_has_set(processes):

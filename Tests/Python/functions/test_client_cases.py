@@ -98,9 +98,9 @@ def test_a_declared_schedule_suits_release_0_6_and_keeps_what_an_operator_has_ch
     assert list(start.header.fields) == ["raftoral-format-2"]
     start.memo.fields["schedule"].data, start.workflow_id = b'"0 0 1 JAN * 2099 (strict)"', "changed"
     player.call("UpdateSchedule", schedule_id=f"{player.name}/Order", schedule=schedule, request_id=player.name)
-    for app, year, is_kept in ({}, 2099, True), (LENIENT, 2099, True), ({}, 2098, False):
+    for app, year in ({}, 2099), (LENIENT, 2099), ({}, 2098):
         assert caller(address, "serve", player.name, app=app, schedule=f"0 0 1 JAN * {year}") is None
-        assert (described().action.start_workflow.workflow_id == "changed") == is_kept
+        assert described().action.start_workflow.workflow_id == "changed"
 
 
 @needs_raftoral

@@ -1,10 +1,14 @@
-"""A deploy that changes a declared schedule, while an operator pauses it."""
+"""Declared schedules follow the code, and keep their times. The drills `declared…` of the simulator have the rules of agreement."""
 
+import json
 import uuid
 
+import grpc
+import pytest
+
 from functions.sites import interpreter, needs_raftoral
-from support.grpc_proxy import Proxy
-from support.nodes import Program, wait_for
+from support.grpc_proxy import Proxy, channel_to
+from support.nodes import PATIENCE, Program, wait_for
 from support.temporal_player import Player
 
 WORKERS = {
@@ -14,10 +18,12 @@ WORKERS = {
 
 
 @needs_raftoral
-def test_a_pause_survives_a_simultaneous_deploy(processes, address, language):
+def test_a_pause_survives_a_simultaneous_deploy_on_a_server_that_takes_no_declarations(processes, address, language):
     queue = uuid.uuid4().hex
 
     def pause_first(call):
+        if call.method == "Declare":
+            call.fail(grpc.StatusCode.UNIMPLEMENTED)
         if call.method == "UpdateSchedule" and not described().state.paused:
             server.call("PatchSchedule", schedule_id=f"{queue}/f", patch={"pause": "stop"}, request_id=str(uuid.uuid4()))
 
@@ -32,3 +38,78 @@ def test_a_pause_survives_a_simultaneous_deploy(processes, address, language):
         processes.started.append(Program(command, processes.directory))
         wait_for("the declaration", lambda: described().action.start_workflow.memo.fields)
         assert described().state.paused
+
+
+APPS = {
+    "python": """
+import json, sys, raftoral
+queue, address, functions = json.loads(sys.argv[1])
+async def idle(ctx): await ctx.sleep(3600)
+app = raftoral.App(queue)
+for name, options in functions.items(): app.function(name=name, **options)(idle)
+app.run(address)""",
+    "typescript": """
+const [queue, address, functions] = JSON.parse(process.argv[1]), app = new (require("raftoral").App)(queue);
+for (const [name, options] of Object.entries(functions)) app.function(name, (ctx) => ctx.sleep("1h"), options);
+app.serve(address)""",
+}
+
+
+class Deploys:
+    def __init__(self, processes, address, language):
+        self.processes, self.address, self.language, self.queue = processes, address, language, uuid.uuid4().hex
+        self.server = Player(channel_to(address.split(",")[0]), "")
+
+    def worker(self, **functions):
+        given = json.dumps([self.queue, self.address, functions])
+        command = [*interpreter(self.language), WORKERS[self.language][0], APPS[self.language], given]
+        self.processes.started.append(worker := Program(command, self.processes.directory))
+        return worker
+
+    def command(self, *words):
+        return self.processes.run(*words, "--address", self.address)[1]
+
+    def has(self, name):
+        return f"{self.queue}/{name}" in self.command("schedule", "describe", f"{self.queue}/{name}")
+
+    def described(self, name):
+        wait_for(name, lambda: self.has(name))
+        return self.server.call("DescribeSchedule", schedule_id=f"{self.queue}/{name}")
+
+
+@needs_raftoral
+def test_times_wait_behind_an_open_run_unless_the_function_skips_them(processes, language):
+    deploys = Deploys(processes, processes.node("--bootstrap").wait_until_running().address, language)
+    deploys.worker(bill={"schedule": "@every 1s"}, poll={"schedule": "@every 1s", "overlap": "skip"})
+    wait_for("waiting times", lambda: deploys.described("bill").info.buffer_size >= 2)
+    wait_for("skipped times", lambda: deploys.described("poll").info.overlap_skipped >= 2)
+    billing = deploys.described("bill").info
+    assert (billing.action_count, billing.overlap_skipped, deploys.described("poll").info.buffer_size) == (1, 0, 0)
+    deploys.server.call("TerminateWorkflowExecution", workflow_execution={"workflow_id": billing.running_workflows[0].workflow_id})
+    recent = wait_for("the next run", lambda: len(found := deploys.described("bill").info.recent_actions) == 2 and found)
+    assert recent[1].schedule_time.seconds == recent[0].schedule_time.seconds + 1
+
+
+@needs_raftoral
+@pytest.mark.long
+def test_a_deploy_changes_and_removes_all_but_an_override(processes, language):
+    deploys, yearly = Deploys(processes, processes.node("--bootstrap").wait_until_running().address, language), "@every 365d"
+    old = deploys.worker(removed={"schedule": yearly, "limit": 3}, changed={"schedule": yearly}, pinned={"limit": 3})
+    deploys.described("removed"), deploys.described("changed")
+    deploys.command("schedule", "pause", f"{deploys.queue}/changed")
+    deploys.command("limit", "set", "9", "--type", "pinned")
+    old.end()
+    deploys.worker(removed={}, changed={"schedule": "@every 700d"}, pinned={"limit": 1})
+    wait_for("the removal", lambda: not deploys.has("removed"), 35 + PATIENCE)
+    changed = deploys.described("changed").schedule
+    assert changed.state.paused and changed.spec.interval[0].interval.seconds == 700 * 86_400
+
+    def limits():
+        return {one["type"]: one["limit"] for one in json.loads(deploys.command("limit", "list", "--output", "json"))["limits"]}
+
+    assert limits() == {"pinned": 9}
+    status = deploys.command("status")
+    assert "function/pinned/limit is 9 in the cluster, and 1 in the code" in " ".join(status.split())
+    assert "raftoral override lift" in status
+    deploys.command("override", "lift", "function/pinned/limit")
+    wait_for("the code's limit", lambda: limits() == {"pinned": 1})

@@ -129,40 +129,46 @@ def test_a_worker_takes_only_its_queues(site):
     assert [one.identity.partition("@")[0] for one in pollers] == [str(first.process.pid)]
 
 
-def test_a_first_build_gets_a_hint_and_a_second_changes_limits_only_on_request(site):
+def test_a_first_build_gets_a_hint_and_a_second_changes_limits_beside_it_only_on_request(site):
     old = site.worker(build="1 a", starts=[["convert", key] for key in "abcde"])
     hint = wait_for("the hint", lambda: old.err.text.partition("until: raftoral ")[2]).splitlines()[0]
     wait_for("the build is current", lambda: site.processes.run(*shlex.split(hint), "--address", site.address)[0] == 0)
     wait_for("3 steps", lambda: len(site.effects()) == 3)
     new = site.worker(build="2", limit=4, rate=7)
-    wait_for("the warning", lambda: "limit=4 of the function 'convert', but the cluster keeps 3" in new.err.text)
-    assert "rate=7 of the step queue 'mail', but the cluster keeps 100.1" in new.err.text
+    wait_for("the warning", lambda: "function/convert/limit is 3 in the cluster, and 4 in the code" in new.err.text)
+    wait_for("the warning", lambda: "queue/mail/rate is 100.1 in the cluster, and 7.0 in the code" in new.err.text)
     await_usage(site, "convert", 3, 2)
     site.worker(connects=True, applies=True, limit=4, rate=7)
     await_usage(site, "convert", 4, 1)
     queue = call(site, "DescribeTaskQueue", task_queue={"name": "mail"}, task_queue_type="TASK_QUEUE_TYPE_ACTIVITY", report_config=True)
     assert queue.config.queue_rate_limit.rate_limit.requests_per_second == 7
-    assert "set-current" not in new.err.text and new.err.text.count("the cluster keeps") == 2
+    assert "set-current" not in new.err.text
 
 
 def test_a_failed_declaration_starts_nothing_and_is_repeated(site):
     is_broken = [True]
 
     def hook(call):
-        if call.method == "CreateRate" and is_broken and is_broken.pop():
+        if call.method == "Declare" and is_broken and is_broken.pop():
             call.fail(grpc.StatusCode.INVALID_ARGUMENT)
 
     with Proxy(site.address, hook) as proxy:
         caller = site.worker(address=proxy.address, connects=True, failures=1, starts=[["convert", "ada"]] * 20)
         wait_for("the error", lambda: "nothing was started" in caller.out.text)
-        assert proxy.methods.count("CreateRate") < 20
+        assert proxy.methods.count("Declare") < 20
     assert keys(site) == ["ada"] * 20
     await_usage(site, "convert", 2, 18)
 
 
+def test_a_cluster_that_takes_no_declarations_gets_the_missing_limits(site):
+    with Proxy(site.address, lambda call: call.fail(grpc.StatusCode.UNIMPLEMENTED) if call.method == "Declare" else None) as proxy:
+        site.worker(address=proxy.address, connects=True, starts=[["convert", "ada"]] * 3)
+        await_usage(site, "convert", 2, 1)
+
+
 @pytest.mark.parametrize("code", [grpc.StatusCode.PERMISSION_DENIED, pytest.param(grpc.StatusCode.UNIMPLEMENTED, marks=long_only)])
 def test_a_process_that_cannot_create_limits_works_only_if_it_finds_them(site, code):
-    refused = {"CreateLimit", "CreateRate"}
+    refused = {"Declare", "CreateLimit", "CreateRate"}
     with Proxy(site.address, lambda call: call.fail(code) if call.method in refused else None) as proxy:
         worker = site.worker(address=proxy.address)
         assert worker.wait() != 0 and "the cluster lacks limit=3 of the step queue 'model'" in worker.err.text

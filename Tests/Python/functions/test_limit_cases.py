@@ -104,16 +104,6 @@ def test_slots_bound_the_steps_of_another_queue_and_attributes_are_listed(site):
 
 
 @needs_raftoral
-def test_a_declared_schedule_follows_the_code_and_keeps_its_pause(site):
-    site.worker(every="@every 1s")
-    site.await_effect("regular")
-    site.command("schedule", "pause", name := f"{site.queue}/regular")
-    site.worker(every="@every 7h")
-    described = site.player(site.start("waiting")).call("DescribeSchedule", schedule_id=name).schedule
-    assert described.state.paused and described.spec.interval[0].interval.seconds == 7 * 3600
-
-
-@needs_raftoral
 def test_a_failed_run_is_pinned_to_the_build_that_repairs_it(site):
     if site.language != "python":
         pytest.skip("the node decides this")

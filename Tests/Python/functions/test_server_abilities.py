@@ -8,6 +8,7 @@ from raftoral._wire import schema as pb
 
 from functions.sites import Site, needs_raftoral, result
 from support.grpc_proxy import Proxy
+from support.nodes import wait_for
 
 pytestmark = needs_raftoral
 
@@ -61,14 +62,8 @@ def test_a_step_with_a_compensation_does_not_begin_on_such_a_server_even_if_it_c
     assert not site.events(run, "activity_task_scheduled")
 
 
-def test_an_app_that_may_not_declare_its_schedule_says_so_unless_that_exists(site):
-    def log(every):
-        (worker := site.worker(every=every)).end()
-        return worker.err.text
-
-    log("@every 7h")
-    site.answers["CreateSchedule"] = [grpc.StatusCode.PERMISSION_DENIED]
-    assert "schedule" not in log("@every 7h")
-    assert "cannot create or update the schedule" in (text := log("@every 8h")) and "role application" in text
-    site.answers["DescribeSchedule"] = [grpc.StatusCode.PERMISSION_DENIED]
-    assert "cannot check the schedule" in log("@every 7h")
+def test_an_app_that_may_not_declare_its_schedule_says_so(site):
+    site.answers["Declare"] = [grpc.StatusCode.PERMISSION_DENIED]
+    worker = site.worker(every="@every 7h")
+    wait_for("the warning", lambda: "cannot follow the code: give this worker the role application" in worker.err.text)
+    assert worker.is_running

@@ -152,7 +152,7 @@ def test_a_result_shows_that_the_last_batch_is_lost(site):
 def test_an_app_serves_without_the_group_of_its_schedules(site):
     refused = site.worker(every="61 * * * *")
     assert refused.wait() != 0 and "INVALID_ARGUMENT" in refused.err.text
-    site.hooks["CreateSchedule"] = refusal(StatusCode.UNAVAILABLE)
+    site.hooks["Declare"] = refusal(StatusCode.UNAVAILABLE)
     site.worker(every="@every 7h", timeout=0)
     assert site.result("regular") is None
     wrong = site.worker(every="61 * * * *")

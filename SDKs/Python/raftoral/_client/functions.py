@@ -29,6 +29,8 @@ class Startable(Definition, Generic[P, R_co]):
     """A `Function` or a `BoundMethod`, with the types of its parameters and its result."""
 
     _app: AppFacts
+    # Its schedules skip a time while the previous run is open.
+    _skips_overlap = False
 
 
 Target = Startable[..., Any]

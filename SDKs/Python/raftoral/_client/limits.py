@@ -1,11 +1,10 @@
 """The limits and rates that an app declares. The cluster keeps and enforces them."""
 
 import asyncio
-import math
 import weakref
 from typing import Any, NamedTuple
 
-from .._errors import CallError, UsageError, log
+from .._errors import CallError, UsageError, ignoring
 from .._wire import schema as pb
 from .._wire.names import KEY_ATTRIBUTE
 from .client import Client
@@ -107,27 +106,39 @@ class Limits:
                 raise CallError("CANCELLED", "the app has disconnected")
             task.result()
 
+    def request(self, **fields: Any) -> pb.DeclareRequest:
+        limits = [
+            pb.DeclaredLimit(workflow_type=one.function, task_queue=one.queue, is_rate=one.is_rate, per_key=one.is_per_key, value=one.value)
+            for one in self.settings
+        ]
+        return pb.DeclareRequest(app=self.app_name, limits=limits, **fields)
+
     async def _create(self, client: Client) -> None:
-        """It does not look first, because only the response to a write shows that all shards have the setting."""
         settings = list(self.settings)
-        for setting in settings[self.counts.get(client, 0) :]:
-            try:
-                await setting.create(client)
-            except CallError as error:
-                if error.code not in _CANNOT_CREATE:
-                    text = f"cannot create {setting} in the cluster ({error.message}), so nothing was started"
-                    raise CallError(error.code, f"{text}: fix that cause, and try again") from None
-                await self._require(client, settings, error)
-                break
+        try:
+            await self._add(client, settings)
+        except CallError as error:
+            if error.code not in _CANNOT_CREATE:
+                text = f"cannot create the limits of the app '{self.app_name}' in the cluster ({error.message}), so nothing was started"
+                raise CallError(error.code, f"{text}: fix that cause, and try again") from None
+            await self._require(client, settings, error)
         self.counts[client] = len(settings)
+
+    async def _add(self, client: Client, settings: list[_Setting]) -> None:
+        """A cluster that is not upgraded yet takes no declarations."""
+        with ignoring("UNIMPLEMENTED"):
+            await client.call(pb.Declare, self.request())
+            return
+        for setting in settings:
+            await setting.create(client)
 
     async def _require(self, client: Client, settings: list[_Setting], refusal: CallError) -> None:
         limits = await self._listed(client)
         for setting in settings:
             if await setting.stored(client, limits) is None:
                 raise UsageError(
-                    f"the cluster lacks {setting}, and this process cannot create it ({refusal}): call app.apply_limits() "
-                    "with the role operator. Or give this process the role application"
+                    f"the cluster lacks {setting}, and this process cannot create it ({refusal}): "
+                    "give this process the role application"
                 )
 
     async def _listed(self, client: Client) -> list[pb.RunningLimit]:
@@ -149,15 +160,3 @@ class Limits:
             await self._listed(client)
         for setting in self.settings:
             await setting.overwrite(client)
-
-    async def warn_of_differences(self, client: Client) -> None:
-        try:
-            limits = await self._listed(client) if self.settings else []
-            for setting in self.settings:
-                stored = await setting.stored(client, limits)
-                # The server keeps a rate in 32 bits.
-                if stored is None or not math.isclose(stored, setting.value, rel_tol=1e-6 if setting.is_rate else 0):
-                    kept = "another setting" if stored is None else f"{stored:g}"
-                    log.warning("the code has %s, but the cluster keeps %s: to overwrite that, call app.apply_limits()", setting, kept)
-        except (CallError, UsageError) as error:
-            log.warning("cannot compare the limits of the app '%s' with those of the cluster: %s", self.app_name, error)

@@ -7,9 +7,8 @@ from datetime import timedelta
 from typing import Any
 
 from .. import _values as values
-from .._errors import CallError, UsageError, ignoring, log
+from .._errors import CallError, UsageError, ignoring
 from .._wire import schema as pb
-from .._wire.channel import PASSING_CODES
 from .._wire.formats import REFERENCES_HEADER
 from .._wire.messages import duration
 from .client import Client
@@ -18,8 +17,6 @@ from .handle import client_of
 from .starts import Input
 from .writes import REPEAT, Write
 
-_RETRY_SECONDS = 1
-_ROLE_REMEDY = "serve the app once with the role application or operator"
 # How often one call tries to replace a schedule that others change at the same time.
 REPLACEMENT_COUNT_MAX = 20
 # The longest random pause grows by this with each try.
@@ -46,29 +43,14 @@ def spec_of(when: str | timedelta) -> dict[str, object]:
     return {"cron_string": [when]} if isinstance(when, str) else {"interval": [{"interval": duration(when)}]}
 
 
-def _is_declared(schedule: pb.Schedule, declared: pb.Payload) -> bool:
-    """Strict apps of release 0.6 have added a word. If that counted as a change, an upgrade would undo an operator's changes."""
-    return schedule.action.start_workflow.memo.fields["schedule"].data.replace(b' (strict)"', b'"') == declared.data
+def _schedule(function: Target, when: str | timedelta, action: pb.NewWorkflowExecutionInfo) -> pb.Schedule:
+    overlap = pb.SCHEDULE_OVERLAP_POLICY_SKIP if function._skips_overlap else pb.SCHEDULE_OVERLAP_POLICY_BUFFER_ALL
+    return pb.Schedule(spec=spec_of(when), action={"start_workflow": action}, policies={"overlap_policy": overlap})
 
 
-async def _describe(client: Client, schedule_id: str) -> pb.DescribeScheduleResponse:
-    return await client.call(pb.DescribeSchedule, pb.DescribeScheduleRequest(schedule_id=schedule_id))
-
-
-async def _check_schedule(client: Client, schedule_id: str, declared: pb.Payload) -> None:
-    """For an app that may not change schedules. Another process may have declared this one."""
-    try:
-        if _is_declared((await _describe(client, schedule_id)).schedule, declared):
-            return
-    except CallError as error:
-        if error.code != "NOT_FOUND":
-            log.warning("cannot check the schedule %s: %s. If it is new or changed, %s", schedule_id, error, _ROLE_REMEDY)
-            return
-    log.error("cannot create or update the schedule %s: %s", schedule_id, _ROLE_REMEDY)
-
-
-async def _declare(client: Client, function: Target, when: str | timedelta) -> None:
-    """An operator's changes stay until the declaration changes, and a pause stays even then."""
+def declared_schedule(function: Target, when: str | timedelta) -> pb.CreateScheduleRequest:
+    """Workers of release 0.6 replace a schedule whose memo does not have their times."""
+    check_cron(function, when)
     app, schedule_id = function._app, f"{function._app.queue}/{function.name}"
     key = function._key_of((), {})
     declared = values.pack(str(when) if key is None else f"{when} for {key}").payloads[0]
@@ -77,63 +59,26 @@ async def _declare(client: Client, function: Target, when: str | timedelta) -> N
         **function._start_fields(key),
     )  # fmt: skip
     values.put(None, action.header.fields[REFERENCES_HEADER])
-    schedule: dict[str, object] = {"spec": spec_of(when), "action": {"start_workflow": action}}
+    return pb.CreateScheduleRequest(schedule_id=schedule_id, schedule=_schedule(function, when, action))
+
+
+def _declared_times(schedule: pb.Schedule) -> bytes:
+    """Strict apps of release 0.6 have added a word. If that counted as a change, an upgrade would undo an operator's changes."""
+    return schedule.action.start_workflow.memo.fields["schedule"].data.replace(b' (strict)"', b'"')
+
+
+async def store_declared(client: Client, declared: pb.CreateScheduleRequest) -> None:
+    """For a server that takes no declarations. An operator's changes stay until the times change, and a pause stays even then."""
+    with ignoring("ALREADY_EXISTS"):
+        return await _store(client, declared.schedule_id, declared.schedule, None)
+    known = await client.call(pb.DescribeSchedule, pb.DescribeScheduleRequest(schedule_id=declared.schedule_id))
     try:
-        return await _store(client, schedule_id, schedule, None)
-    except CallError as error:
-        if error.code == "PERMISSION_DENIED":
-            return await _check_schedule(client, schedule_id, declared)
-        if error.code != "ALREADY_EXISTS":
-            raise
-    known = await _describe(client, schedule_id)
-    if _is_declared(known.schedule, declared):
-        return None
-    try:
-        await _store(client, schedule_id, schedule, known)
+        if _declared_times(known.schedule) != _declared_times(declared.schedule):
+            await _store(client, declared.schedule_id, declared.schedule, known)
     except CallError as error:
         if error.code != "FAILED_PRECONDITION":
             raise
         raise CallError("ABORTED", "it was changed at the same time") from error
-
-
-class Declarations:
-    """Declares an app's schedules in the background. One group keeps them, and the others have work while that is down."""
-
-    def __init__(self, client: Client, schedules: list[tuple[Target, str | timedelta]]) -> None:
-        for function, when in schedules:
-            check_cron(function, when)
-        self.client, self.is_detached = client, False
-        self.refusal: Exception | None = None
-        self.tasks = {function.name: client.channel.spawn(self.declare(function, when)) for function, when in schedules}
-
-    async def declare(self, function: Target, when: str | timedelta) -> None:
-        while True:
-            try:
-                return await _declare(self.client, function, when)
-            except Exception as error:  # noqa: BLE001
-                if not isinstance(error, CallError) or error.code not in PASSING_CODES:
-                    self.refusal = self.refusal or error
-                    if self.is_detached:
-                        log.error("the schedule of %s is refused: %s. Correct it, and serve the app again", function.name, error)
-                    return None
-                log.warning("cannot create or update the schedule of %s, and will retry: %s", function.name, error)
-            await asyncio.sleep(_RETRY_SECONDS)
-
-    async def wait(self, seconds: float) -> None:
-        """Raises a refusal that comes within this time."""
-        if self.tasks:
-            await asyncio.wait(self.tasks.values(), timeout=seconds)
-        if self.refusal:
-            raise self.refusal
-
-    def detach(self) -> None:
-        self.is_detached = True
-        if names := [name for name, task in self.tasks.items() if not task.done()]:
-            log.warning("the app is up, and will declare the schedules of %s once the cluster responds", ", ".join(names))
-
-    def cancel(self) -> None:
-        for task in self.tasks.values():
-            task.cancel()
 
 
 async def _describe_own(client: Client, function: Target, id: str) -> pb.DescribeScheduleResponse:
@@ -177,7 +122,7 @@ async def set_schedule(client: Client, function: Target, id: str, when: str | ti
                 known = None
                 with ignoring("NOT_FOUND"):
                     known = await _describe_own(client, function, id)
-                await _store(client, id, {"spec": spec_of(when), "action": {"start_workflow": action}}, known)
+                await _store(client, id, _schedule(function, when, action), known)
                 break
             except CallError as error:
                 if count == REPLACEMENT_COUNT_MAX or error.code not in ("ALREADY_EXISTS", "NOT_FOUND", "FAILED_PRECONDITION"):
@@ -186,13 +131,13 @@ async def set_schedule(client: Client, function: Target, id: str, when: str | ti
     return ScheduleHandle(function, id, client)
 
 
-async def _store(client: Client, id: str, schedule: dict[str, object], known: pb.DescribeScheduleResponse | None) -> None:
+async def _store(client: Client, id: str, schedule: pb.Schedule, known: pb.DescribeScheduleResponse | None) -> None:
     fields: dict[str, Any] = {"schedule_id": id, "identity": client.identity, "request_id": str(uuid.uuid4())}
     if known is None:
         await client.call(pb.CreateSchedule, pb.CreateScheduleRequest(schedule=schedule, **fields))
     else:
         # Without the token, the update could undo a pause that came after the read.
-        schedule = {**schedule, "state": known.schedule.state, "policies": known.schedule.policies}
+        schedule = pb.Schedule(spec=schedule.spec, action=schedule.action, state=known.schedule.state, policies=known.schedule.policies)
         await client.call(pb.UpdateSchedule, pb.UpdateScheduleRequest(schedule=schedule, conflict_token=known.conflict_token, **fields))
 
 

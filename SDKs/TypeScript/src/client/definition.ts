@@ -20,7 +20,7 @@ import type { Limits } from "./limits";
 import { Selection } from "./lists";
 import { checkRepetition, ID_REMEDY, isIdInUse, join, type Wanted } from "./repeats";
 import { checkOwner, findRun } from "./runs";
-import { type Declaration, Scheduled, setSchedule } from "./schedules";
+import { type Declaration, declaredSchedule, type Overlap, Scheduled, setSchedule } from "./schedules";
 import { CHECK_FIRST, REPEAT, REPEAT_WITH_ID, Write } from "./writes";
 
 export type Body = (ctx: Context, ...args: unknown[]) => Promise<unknown>;
@@ -33,7 +33,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     readonly name: string,
     readonly queue: string,
     readonly body?: Body,
-    readonly declared: { schema?: Schema<unknown>; schedule?: string | number; key?: (...args: never) => unknown } = {},
+    readonly declared: { schema?: Schema<unknown>; schedule?: string | number; overlap?: Overlap; key?: (...args: never) => unknown } = {},
     readonly chosen: StartOptions = {},
   ) {}
 
@@ -173,6 +173,6 @@ export class Definition implements DurableFunction<unknown[], unknown> {
   declaration(): Declaration | undefined {
     const [when, scheduleId] = [this.declared.schedule, `${this.queue}/${this.name}`];
     if (when === undefined) return undefined;
-    return { scheduleId, when, start: this.startFields(scheduleId, undefined, true, this.keyOf([])) };
+    return declaredSchedule(scheduleId, when, this.startFields(scheduleId, undefined, true, this.keyOf([])), this.declared.overlap);
   }
 }

@@ -3,8 +3,8 @@
 import { CallError, UsageError } from "../errors";
 import { KEY_ATTRIBUTE } from "../wire/names";
 import { has } from "../wire/protobuf";
-import { type RunningLimit, TaskQueueType } from "../wire/schema";
-import { type Client, codeOf } from "./client";
+import { type DeclaredLimit, type RunningLimit, TaskQueueType } from "../wire/schema";
+import { type Client, codeOf, except } from "./client";
 
 // The largest limit, and the largest rate in attempts per second.
 const LIMIT_MAX = 2 ** 31 - 1;
@@ -44,9 +44,9 @@ class Setting {
     return `${this.option}=${this.value} of ${workflowType ? `the function '${workflowType}'` : `the step queue '${taskQueue}'`}`;
   }
 
-  /** The server keeps a rate in 32 bits. */
-  equals(stored: number | undefined): boolean {
-    return stored === (this.isRate ? Math.fround(this.value) : this.value);
+  get declared(): DeclaredLimit {
+    const { workflowType, taskQueue } = this.limit;
+    return { workflowType, taskQueue, isRate: this.isRate, perKey: this.perKey, value: this.value };
   }
 
   create(client: Client): Promise<unknown> {
@@ -100,22 +100,24 @@ export class Limits {
     }
   }
 
-  /** It does not look first, because only the response to a write shows that all shards have the setting. */
+  request(): { app: string; limits: DeclaredLimit[] } {
+    return { app: this.appName, limits: this.settings.map((setting) => setting.declared) };
+  }
+
   private async create(client: Client): Promise<void> {
     const settings = [...this.settings];
-    for (const setting of settings.slice(this.counts.get(client))) {
-      try {
-        await setting.create(client);
-      } catch (error) {
-        if (!(error instanceof CallError)) throw error;
-        if (!CANNOT_CREATE.includes(error.code)) {
-          const reason = error.message.replace(`${error.code}: `, "");
-          const text = `cannot create ${setting} in the cluster (${reason}), so nothing was started`;
-          throw new CallError(error.code, `${text}: fix that cause, and try again`);
-        }
-        await this.requireAll(client, settings, error);
-        break;
+    try {
+      // A cluster that is not upgraded yet takes no declarations.
+      const response = await client.ask("Declare", this.request()).catch(except("UNIMPLEMENTED"));
+      if (!response) for (const setting of settings) await setting.create(client);
+    } catch (error) {
+      if (!(error instanceof CallError)) throw error;
+      if (!CANNOT_CREATE.includes(error.code)) {
+        const reason = error.message.replace(`${error.code}: `, "");
+        const text = `cannot create the limits of the app '${this.appName}' in the cluster (${reason}), so nothing was started`;
+        throw new CallError(error.code, `${text}: fix that cause, and try again`);
       }
+      await this.requireAll(client, settings, error);
     }
     this.counts.set(client, settings.length);
   }
@@ -125,8 +127,8 @@ export class Limits {
     for (const setting of settings) {
       if ((await setting.stored(client, limits)) !== undefined) continue;
       throw new UsageError(
-        `the cluster lacks ${setting}, and this process cannot create it (${refusal.message}): call app.applyLimits() ` +
-          "with the role operator. Or give this process the role application",
+        `the cluster lacks ${setting}, and this process cannot create it (${refusal.message}): ` +
+          "give this process the role application",
       );
     }
   }
@@ -144,21 +146,5 @@ export class Limits {
     // Temporal's server would take the rates before it refuses a limit.
     if (this.settings.length) await this.listed(client);
     for (const setting of this.settings) await setting.overwrite(client);
-  }
-
-  async warnOfDifferences(client: Client): Promise<void> {
-    const { logger } = client.settings;
-    try {
-      const limits = this.settings.length ? await this.listed(client) : [];
-      for (const setting of this.settings) {
-        const stored = await setting.stored(client, limits);
-        if (setting.equals(stored)) continue;
-        const kept = stored === undefined ? "another setting" : Number(stored.toPrecision(6));
-        logger.warn(`the code has ${setting}, but the cluster keeps ${kept}: to overwrite that, call app.applyLimits()`);
-      }
-    } catch (error) {
-      if (client.channel.isClosed) return;
-      logger.warn(`cannot compare the limits of the app '${this.appName}' with those of the cluster: ${error}`);
-    }
   }
 }

@@ -6,7 +6,6 @@ import { CallError, UsageError } from "../errors";
 import type { Duration, StartOptions } from "../options";
 import type { ScheduleHandle } from "../runs";
 import { storedKey } from "../wire/attributes";
-import { PASSING_CODES } from "../wire/channel";
 import { duration } from "../wire/durations";
 import { REFERENCES_HEADER } from "../wire/formats";
 import type { Init } from "../wire/protobuf";
@@ -16,31 +15,11 @@ import { type Client, codeOf, except } from "./client";
 import type { Target } from "./handle";
 import { REPEAT, Write } from "./writes";
 
-const RETRY_MILLISECONDS = 1_000;
-const ROLE_REMEDY = "serve the app once with the role application or operator";
+export type Overlap = "wait" | "skip";
 
 export interface Declaration {
   scheduleId: string;
-  when: string | number;
-  start: Init<api.NewWorkflowExecutionInfo>;
-}
-
-/** Strict apps of release 0.6 have added a word. If that counted as a change, an upgrade would undo an operator's changes. */
-function isDeclared(schedule: api.Schedule, declared: api.Payload): boolean {
-  return String(schedule.action.startWorkflow.memo.fields.schedule?.data).replace(/ \(strict\)"$/, '"') === String(declared.data);
-}
-
-/** For an app that may not change schedules. Another process may have declared this one. */
-async function checkSchedule(client: Client, scheduleId: string, declared: api.Payload): Promise<void> {
-  const { logger } = client.settings;
-  try {
-    if (isDeclared((await client.ask("DescribeSchedule", { scheduleId })).schedule, declared)) return;
-  } catch (error) {
-    if (codeOf(error) !== "NOT_FOUND") {
-      return logger.warn(`cannot check the schedule ${scheduleId}: ${error}. If it is new or changed, ${ROLE_REMEDY}`);
-    }
-  }
-  logger.error(`cannot create or update the schedule ${scheduleId}: ${ROLE_REMEDY}`);
+  schedule: Init<api.Schedule>;
 }
 
 /** Refuses the two forms that the server reads unlike other programs. 7 fields are only the server's, so they are clear. */
@@ -64,8 +43,10 @@ function checkCron(when: string | number, scheduleId: string): void {
   }
 }
 
-function specOf(when: string | number): Init<api.ScheduleSpec> {
-  return /[ @]/.test(String(when)) ? { cronString: [String(when)] } : { interval: [{ interval: duration(when as Duration) }] };
+function scheduleOf(when: string | number, startWorkflow: Init<api.NewWorkflowExecutionInfo>, overlap?: Overlap): Init<api.Schedule> {
+  const spec = /[ @]/.test(String(when)) ? { cronString: [String(when)] } : { interval: [{ interval: duration(when as Duration) }] };
+  const overlapPolicy = overlap === "skip" ? api.ScheduleOverlapPolicy.SKIP : api.ScheduleOverlapPolicy.BUFFER_ALL;
+  return { spec, action: { startWorkflow }, policies: { overlapPolicy } };
 }
 
 /** The schedule keeps its pause and its policies. */
@@ -76,78 +57,33 @@ function replaceSchedule(client: Client, id: string, known: api.DescribeSchedule
   return client.ask("UpdateSchedule", { ...request, schedule: { ...schedule, state, policies } });
 }
 
-/** An operator's changes stay until the declaration changes, and a pause stays even then. */
-async function declareSchedule(client: Client, { scheduleId, when, start }: Declaration): Promise<void> {
+/** Workers of release 0.6 replace a schedule whose memo does not have their times. */
+export function declaredSchedule(
+  scheduleId: string,
+  when: string | number,
+  start: Init<api.NewWorkflowExecutionInfo>,
+  overlap?: Overlap,
+): Declaration {
+  checkCron(when, scheduleId);
   const key = start.searchAttributes && storedKey(start.searchAttributes as api.SearchAttributes);
-  const declared = put(key === undefined ? String(when) : `${when} for ${key}`);
+  const memo = { fields: { schedule: put(key === undefined ? String(when) : `${when} for ${key}`) } };
   const header = { fields: { [REFERENCES_HEADER]: put(undefined) } };
-  const schedule: Init<api.Schedule> = {
-    spec: specOf(when),
-    action: { startWorkflow: { ...start, header, memo: { fields: { schedule: declared } } } },
-  };
-  try {
-    await client.ask("CreateSchedule", { scheduleId, schedule, requestId: randomUUID() });
-  } catch (error) {
-    if (codeOf(error) === "PERMISSION_DENIED") return checkSchedule(client, scheduleId, declared);
-    if (codeOf(error) !== "ALREADY_EXISTS") throw error;
-    const known = await client.ask("DescribeSchedule", { scheduleId });
-    if (isDeclared(known.schedule, declared)) return;
-    await replaceSchedule(client, scheduleId, known, schedule).catch((refusal) => {
-      throw codeOf(refusal) === "FAILED_PRECONDITION" ? new CallError("ABORTED", "it was changed at the same time") : refusal;
-    });
-  }
+  return { scheduleId, schedule: scheduleOf(when, { ...start, header, memo }, overlap) };
 }
 
-/** Declares an app's schedules in the background. One group keeps them, and the others have work while that is down. */
-export class Declarations {
-  private readonly pending = new Set<string>();
-  private readonly all: Promise<unknown>;
-  private refusal: unknown;
-  private isDetached = false;
+/** Strict apps of release 0.6 have added a word. If that counted as a change, an upgrade would undo an operator's changes. */
+function declaredTimes(schedule: Init<api.Schedule>): string {
+  return String(schedule.action?.startWorkflow?.memo?.fields?.schedule?.data).replace(/ \(strict\)"$/, '"');
+}
 
-  constructor(
-    private readonly client: Client,
-    schedules: Declaration[],
-  ) {
-    for (const { when, scheduleId } of schedules) {
-      checkCron(when, scheduleId);
-      this.pending.add(scheduleId);
-    }
-    this.all = Promise.all(schedules.map((one) => this.declare(one).then(() => this.pending.delete(one.scheduleId))));
-  }
-
-  private async declare(declaration: Declaration): Promise<void> {
-    const [{ logger }, id] = [this.client.settings, declaration.scheduleId];
-    for (;;) {
-      try {
-        return await declareSchedule(this.client, declaration);
-      } catch (error) {
-        if (this.client.channel.isClosed) return;
-        if (!PASSING_CODES.includes(codeOf(error))) {
-          this.refusal ??= error;
-          if (this.isDetached) logger.error(`the schedule ${id} is refused: ${error}. Correct it, and serve the app again`);
-          return;
-        }
-        logger.warn(`cannot create or update the schedule ${id}, and will retry: ${error}`);
-      }
-      await sleep(RETRY_MILLISECONDS, undefined, { ref: false });
-    }
-  }
-
-  /** Throws a refusal that comes within this time. */
-  async wait(milliseconds: number): Promise<void> {
-    await new Promise((resolve) => {
-      const timer = setTimeout(resolve, milliseconds);
-      this.all.then(resolve).then(() => clearTimeout(timer));
-    });
-    if (this.refusal) throw this.refusal;
-  }
-
-  detach(): void {
-    this.isDetached = true;
-    const ids = [...this.pending].join(", ");
-    if (ids) this.client.settings.logger.warn(`the app is up, and will declare the schedules ${ids} once the cluster responds`);
-  }
+/** For a server that takes no declarations. An operator's changes stay until the times change, and a pause stays even then. */
+export async function storeDeclared(client: Client, { scheduleId, schedule }: Declaration): Promise<void> {
+  if (await client.ask("CreateSchedule", { scheduleId, schedule, requestId: randomUUID() }).catch(except("ALREADY_EXISTS"))) return;
+  const known = await client.ask("DescribeSchedule", { scheduleId });
+  if (declaredTimes(known.schedule) === declaredTimes(schedule)) return;
+  await replaceSchedule(client, scheduleId, known, schedule).catch((refusal) => {
+    throw codeOf(refusal) === "FAILED_PRECONDITION" ? new CallError("ABORTED", "it was changed at the same time") : refusal;
+  });
 }
 
 // How often one call tries to replace a schedule that others change at the same time.
@@ -169,7 +105,7 @@ async function describe(client: Client, { name, queue }: Target, scheduleId: str
 
 export async function setSchedule(
   client: Client,
-  target: Target & { readonly chosen: StartOptions },
+  target: Target & { readonly chosen: StartOptions; readonly declared: { overlap?: Overlap } },
   id: string,
   when: string | number,
   startWorkflow: Init<api.NewWorkflowExecutionInfo>,
@@ -181,7 +117,7 @@ export async function setSchedule(
     throw new UsageError(`the id '${id}' is reserved for the schedule that the function declares: choose another one`);
   }
   checkCron(when, id);
-  const schedule = { spec: specOf(when), action: { startWorkflow } };
+  const schedule = scheduleOf(when, startWorkflow, target.declared.overlap);
   for (let count = 1; ; count++) {
     try {
       const known = await describe(client, target, id).catch(unlessMissing);

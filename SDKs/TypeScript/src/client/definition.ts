@@ -33,7 +33,12 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     readonly name: string,
     readonly queue: string,
     readonly body?: Body,
-    readonly declared: { schema?: Schema<unknown>; schedule?: string | number; overlap?: Overlap; key?: (...args: never) => unknown } = {},
+    readonly declared: {
+      schema?: Schema<unknown>;
+      schedule?: string | number;
+      overlap?: Overlap;
+      key?: (...args: never) => unknown;
+    } = {},
     readonly chosen: StartOptions = {},
   ) {}
 
@@ -173,6 +178,11 @@ export class Definition implements DurableFunction<unknown[], unknown> {
   declaration(): Declaration | undefined {
     const [when, scheduleId] = [this.declared.schedule, `${this.queue}/${this.name}`];
     if (when === undefined) return undefined;
-    return declaredSchedule(scheduleId, when, this.startFields(scheduleId, undefined, true, this.keyOf([])), this.declared.overlap);
+    return declaredSchedule(
+      scheduleId,
+      when,
+      this.startFields(scheduleId, undefined, true, this.keyOf([])),
+      this.declared.overlap,
+    );
   }
 }

@@ -43,8 +43,14 @@ function checkCron(when: string | number, scheduleId: string): void {
   }
 }
 
-function scheduleOf(when: string | number, startWorkflow: Init<api.NewWorkflowExecutionInfo>, overlap?: Overlap): Init<api.Schedule> {
-  const spec = /[ @]/.test(String(when)) ? { cronString: [String(when)] } : { interval: [{ interval: duration(when as Duration) }] };
+function scheduleOf(
+  when: string | number,
+  startWorkflow: Init<api.NewWorkflowExecutionInfo>,
+  overlap?: Overlap,
+): Init<api.Schedule> {
+  const spec = /[ @]/.test(String(when))
+    ? { cronString: [String(when)] }
+    : { interval: [{ interval: duration(when as Duration) }] };
   const overlapPolicy = overlap === "skip" ? api.ScheduleOverlapPolicy.SKIP : api.ScheduleOverlapPolicy.BUFFER_ALL;
   return { spec, action: { startWorkflow }, policies: { overlapPolicy } };
 }
@@ -78,7 +84,8 @@ function declaredTimes(schedule: Init<api.Schedule>): string {
 
 /** For a server that takes no declarations. An operator's changes stay until the times change, and a pause stays even then. */
 export async function storeDeclared(client: Client, { scheduleId, schedule }: Declaration): Promise<void> {
-  if (await client.ask("CreateSchedule", { scheduleId, schedule, requestId: randomUUID() }).catch(except("ALREADY_EXISTS"))) return;
+  if (await client.ask("CreateSchedule", { scheduleId, schedule, requestId: randomUUID() }).catch(except("ALREADY_EXISTS")))
+    return;
   const known = await client.ask("DescribeSchedule", { scheduleId });
   if (declaredTimes(known.schedule) === declaredTimes(schedule)) return;
   await replaceSchedule(client, scheduleId, known, schedule).catch((refusal) => {

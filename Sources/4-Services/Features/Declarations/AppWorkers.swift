@@ -51,9 +51,15 @@ struct AppWorkers {
     }
 
     /// The identity of a worker that declares another value, or that polls and declares nothing, as those of release 0.6 do.
-    func dissenter(from value: String, of name: String, pollers: [String], at now: Nanoseconds) -> String? {
+    /// A process that has taken over an identity polls long after the last call under that identity.
+    func dissenter(
+        from value: String, of name: String, pollers: [(identity: String, polledAt: Nanoseconds)], at now: Nanoseconds
+    ) -> String? {
         let others = workers.values.filter { now < $0.heardAt + Self.span && $0.values[UTF8Key(name)] ?? "" != value }
-        let known = Set(workers.values.map { UTF8Key($0.identity) })
-        return (others.map(\.identity) + pollers.filter { !known.contains(UTF8Key($0)) }).min()
+        let heard = Dictionary(workers.values.map { (UTF8Key($0.identity), $0.heardAt) }) { max($0, $1) }
+        let silent = pollers.filter { poll in
+            heard[UTF8Key(poll.identity)].map { poll.polledAt > $0 + Self.span / 2 } ?? true
+        }
+        return (others.map(\.identity) + silent.map { $0.identity }).min()
     }
 }

@@ -139,12 +139,13 @@ package final class DeclarationCalls: FeatureCalls {
         func note(_ cause: String) {
             if inForce != value { differences.append("\(subject.difference(between: inForce, and: value)): \(cause)") }
         }
-        guard old.app.isEmpty || old.app.isExactly(request.app) else {
-            note("the app '\(old.app)' has declared it first, so change it there")
-            return nil
-        }
         if inForce.isEmpty, !value.isEmpty, !old.isOverridden {
             return (subject.change(new, in: namespace, schedules), subject.news(from: inForce))
+        }
+        guard old.app.isEmpty || old.app.isExactly(request.app) else {
+            note(
+                "it belongs to the app '\(old.app)'. If that is gone, remove the value by hand, and lift that override")
+            return nil
         }
         guard !request.workerKey.isEmpty, let workers = apps[key] else { return nil }
         if old.app.isEmpty, !subject.matches(in: namespace, schedules) { new.isOverridden = true }

@@ -24,15 +24,22 @@ extension TaskDispatcher {
     }
 
     /// The workers of any version that have lately polled these queues for workflow tasks or activities, and have not shut down.
-    package func identities(polling names: [String], in namespace: Namespace.Number) -> [String] {
+    package func identities(polling names: [String], in namespace: Namespace.Number) -> [(
+        identity: String, polledAt: Nanoseconds
+    )] {
         let keys = names.flatMap { name in
             [TaskQueueKey.Kind.workflow, .activity].map { TaskQueueKey(namespace, name: name, kind: $0) }
         }
         let oldest = now - min(now, .milliseconds(Self.workerlessMilliseconds))
-        return keys.flatMap { versions(of: $0) }.flatMap { queue in
+        var found: [(identity: String, polledAt: Nanoseconds)] = []
+        for queue in keys.flatMap({ versions(of: $0) }) {
+            // A full list would take no further worker.
             queue.forgetPollers(before: now - min(now, Self.pollerMemory))
-            return queue.identities.filter { $0.value.time >= oldest }.map(\.key.text)
+            for (identity, poll) in queue.identities where poll.time >= oldest {
+                found.append((identity.text, poll.time))
+            }
         }
+        return found
     }
 
     func pollers(detailing namespace: Namespace.Number?) -> GetPollersResponse {

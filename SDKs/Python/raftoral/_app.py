@@ -151,19 +151,21 @@ class App:
     @overload
     def function(
         self, /, *, name: str | None = None, schedule: str | timedelta | None = None, key: KeyFunction | None = None,
-        limit: int | None = None, limit_per_key: int | None = None,
+        limit: int | None = None, limit_per_key: int | None = None, overlap: Literal["wait", "skip"] = "wait",
     ) -> _Decorator: ...  # fmt: skip
     def function(
         self, body: Any = None, /, *, name: str | None = None, schedule: str | timedelta | None = None,
-        key: KeyFunction | None = None, limit: int | None = None, limit_per_key: int | None = None,
+        key: KeyFunction | None = None, limit: int | None = None, limit_per_key: int | None = None, overlap: str = "wait",
     ) -> Any:  # fmt: skip
         """Makes an `async def` durable. `schedule` is a cron expression or an interval, for a function without arguments.
 
+        A scheduled time waits while the previous run is open. With `overlap="skip"` it is left out, which suits a poller.
         At most `limit` runs execute at a time across all workers, and `limit_per_key` for each key. The others wait in the cluster.
         `key` gets the arguments of a start: `@app.function(key=lambda job: job.tenant, limit=50, limit_per_key=2)`.
         """
         if body is None:
-            return functools.partial(self.function, name=name, schedule=schedule, key=key, limit=limit, limit_per_key=limit_per_key)
+            options: dict[str, Any] = {"key": key, "limit": limit, "limit_per_key": limit_per_key, "overlap": overlap}
+            return functools.partial(self.function, name=name, schedule=schedule, **options)
         name = name or body.__name__
         check_body(name, body)
         if name in self._objects:
@@ -175,7 +177,9 @@ class App:
             check_key(function, key)
         elif limit_per_key is not None:
             raise UsageError(f"{name} has limit_per_key, so it needs a key, such as key=lambda job: job.tenant")
-        function._key = key
+        if overlap not in ("wait", "skip"):
+            raise UsageError(f"the option overlap of {name} is {overlap!r}: give 'wait' or 'skip'")
+        function._key, function._skips_overlap = key, overlap == "skip"
         if schedule is not None:
             function._parameters.signature.bind()
         if limit or limit_per_key:
@@ -250,7 +254,7 @@ class App:
         return name
 
     async def apply_limits(self) -> None:
-        """Overwrites the cluster's limits and rates with the declared ones, and removes none. Needs the role `operator`."""
+        """Sets the declared limits and rates at once, as overrides that later deploys leave alone. Needs the role `operator`."""
         await self._limits.apply(self._connected())
 
     @property

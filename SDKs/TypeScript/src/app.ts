@@ -28,6 +28,8 @@ interface FlowOptions<A extends unknown[]> {
   /** How many runs execute at a time, across all workers. The others wait in the cluster. */
   limit?: number;
   limitPerKey?: number;
+  /** A scheduled time waits while the previous run is open. With "skip" it is left out, which suits a poller. */
+  overlap?: "wait" | "skip";
 }
 
 /** @internal What an app needs to know of the test that serves it. */
@@ -123,10 +125,12 @@ export class App {
     options: FlowOptions<A extends unknown[] ? [...A] : never>,
   ): DurableFunction<{ [K in keyof A]: Stored<A[K]> }, Stored<R>>;
   function(name: string, body: Body, options: Definition["declared"] & FlowOptions<never> = {}): unknown {
-    checkNames(options, ["schema", "schedule", "key", "limit", "limitPerKey"]);
+    checkNames(options, ["schema", "schedule", "overlap", "key", "limit", "limitPerKey"]);
     if (!name || typeof body !== "function") throw new UsageError('write app.function("name", async (ctx, input) => …)');
     this.checkUnused(name);
-    const { key, limit, limitPerKey } = options;
+    const { key, limit, limitPerKey, overlap = "wait" } = options;
+    if (!["wait", "skip"].includes(overlap))
+      throw new UsageError(`the overlap of ${name} is '${overlap}': give "wait" or "skip"`);
     if ((key ?? limitPerKey) !== undefined && typeof key !== "function") {
       throw new UsageError(`${name} needs a function as its key, such as key: (job) => job.tenant`);
     }
@@ -222,7 +226,7 @@ export class App {
     return name;
   }
 
-  /** Overwrites the cluster's limits and rates with the declared ones, and removes none. Needs the role `operator`. */
+  /** Sets the declared limits and rates at once, as overrides that later deploys leave alone. Needs the role `operator`. */
   async applyLimits(): Promise<void> {
     await this.limits.apply(this.connected());
   }

@@ -9,9 +9,9 @@ from datetime import timedelta
 from typing import Any, Protocol
 
 from .._client.client import Client
+from .._client.declarations import Declarations
 from .._client.functions import AppFacts, Target
 from .._client.loops import are_threads_greenlets
-from .._client.schedules import Declarations
 from .._errors import CallError, UsageError, log
 from .._replay.definitions import ClassDefinition, Definition
 from .._replay.run import Run
@@ -102,7 +102,7 @@ class Worker:
         """The worker of a test is not deployed: it has no build, and declares no schedules."""
         if is_deployed:
             _check_gevent(app)
-        self.schedules = app._schedules if is_deployed else {}
+        self.is_deployed = is_deployed
         self.app, self.client, self.channel, self.loop = app, client, client.channel, client.channel.loop
         self.lease, self.grace = app._lease, seconds(options.get("grace", 20))
         self.variables = snapshot(self.channel.context)
@@ -155,11 +155,12 @@ class Worker:
                 raise UsageError(f"the class {name} has no methods, so all its calls would fail: import their modules first")
             await self.client.require_objects(name)
         await self.app._limits.declare(self.client)
-        declarations = Declarations(self.client, [(self.app._functions[name], when) for name, when in self.schedules.items()])
+        key, schedules = (self.key, self.app._schedules) if self.is_deployed else ("", {})
+        request = self.app._limits.request(identity=self.client.identity, worker_key=key, step_queues=self.app._step_queues)
+        declarations = Declarations(self.client, request, [(self.app._functions[name], when) for name, when in schedules.items()])
         await declarations.wait(_DECLARE_SECONDS_BEFORE)
         self.client.worker, self.watchdog = self, Watchdog(self.lease, lambda: self.steps.keeper.is_active, self.finishes.rescue.look)
         self.channel.spawn(self.follow_limits())
-        self.channel.spawn(self.app._limits.warn_of_differences(self.client))
         if self.version and self.app._build:
             self.channel.spawn(warn_of_first_build(self.client, self.app.queue, self.app._build))
         forks.guard(self)

@@ -3,9 +3,9 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, CONNECT_MILLISECONDS } from "../client/client";
+import { Declarations } from "../client/declarations";
 import type { Definition } from "../client/definition";
 import type { Limits } from "../client/limits";
-import { Declarations } from "../client/schedules";
 import { ignore, UsageError } from "../errors";
 import type { ServeOptions } from "../options";
 import type { Host } from "../replay/host";
@@ -64,6 +64,7 @@ export class Worker implements Host {
   private timers: NodeJS.Timeout[] = [];
   private ticked = Infinity;
   private unwatch = ignore;
+  private declarations?: Declarations;
 
   /** The worker of a test is not deployed: it has no build, and declares no schedules. */
   constructor(
@@ -111,7 +112,9 @@ export class Worker implements Host {
     for (const name of this.app.classes.keys()) await this.client.requireObjects(name, CONNECT_MILLISECONDS);
     await this.app.limits.declare(this.client);
     const schedules = this.isDeployed ? [...this.app.definitions.values()].flatMap((one) => one.declaration() ?? []) : [];
-    const declarations = new Declarations(this.client, schedules);
+    const sender = { workerKey: this.isDeployed ? this.key : "", stepQueues: [...this.app.stepQueues] };
+    const declarations = new Declarations(this.client, { ...this.app.limits.request(), ...sender, schedules });
+    this.declarations = declarations;
     await declarations.wait(DECLARE_MILLISECONDS_BEFORE);
     const taker = { take: this.runs.take.bind(this.runs), poll: () => this.poll() };
     this.steps.start(this.queues);
@@ -125,7 +128,6 @@ export class Worker implements Host {
       setInterval(() => this.tick(), TICK_MILLISECONDS),
       setInterval(() => this.client.learnLimits(), LIMITS_MILLISECONDS),
     ];
-    void this.app.limits.warnOfDifferences(this.client);
     // The polls report what is wrong with the connection.
     if (this.isDeployed && this.app.build) warnOfFirstBuild(this.client, this.app.queue, this.app.build).catch(ignore);
     serves();
@@ -160,6 +162,7 @@ export class Worker implements Host {
   /** The server ends the polls. A poll that the worker cancelled could lose a task that is on its way. */
   async stop(): Promise<void> {
     this.isStopping = true;
+    if (this.declarations) this.declarations.isCancelled = true;
     for (const taskQueue of this.queues) {
       const taskQueueTypes = [api.TaskQueueType.WORKFLOW, api.TaskQueueType.ACTIVITY];
       const request = { stickyTaskQueue: this.stickyQueue.name, workerInstanceKey: this.key, taskQueue, taskQueueTypes };

@@ -1,4 +1,5 @@
 import RaftoralEngine
+import RaftoralEngineMessages
 
 /// A schedule that starts nothing, although no operator has paused it.
 struct ScheduleTrouble: Equatable, Sendable {

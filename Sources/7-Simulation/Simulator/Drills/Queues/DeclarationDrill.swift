@@ -25,7 +25,7 @@ struct DeclarationDrill: QueueDrill {
     private func creation(days: Int, _ overlap: Temporal.ScheduleOverlapPolicy) -> Temporal.CreateScheduleRequest {
         var start = Temporal.NewWorkflowExecutionInfo(
             workflowID: Self.scheduleID, workflowType: .init(name: "remind"), taskQueue: .init(name: "main"))
-        start.memo = .init(fields: ["schedule": .init(data: [UInt8(days)])])
+        start.memo = .init(fields: ["schedule": Temporal.Payload(data: [UInt8(days)]).encoded()])
         let schedule = Temporal.Schedule(
             spec: .init(interval: [.init(interval: .init(seconds: Int64(days) * 86_400))]),
             action: .init(startWorkflow: start), policies: .init(overlapPolicy: overlap), state: .init(paused: true))

@@ -57,7 +57,8 @@ export class Declarations {
     const { schedules, limits } = this.request;
     try {
       const { changes, differences, repeatMilliseconds } = await this.client.ask("Declare", this.request);
-      for (const change of changes) this.logger.info(`${this.subject}: ${change}`);
+      // A start prints nothing. The node logs its additions.
+      for (const change of this.isDetached ? changes : []) this.logger.info(`${this.subject}: ${change}`);
       this.warn(differences);
       return repeatMilliseconds;
     } catch (error) {

@@ -341,6 +341,62 @@ test("a recorded call stalls in any app if it gets other arguments or another id
   }
 });
 
+/** A release whose schema gives each line of the input these defaults, and drops other fields. */
+function withDefaults(run, defaults, body) {
+  const app = new App("queue");
+  const schema = schemaOf((lines) => lines.map((line) => ({ text: line.text, ...defaults, ...(defaults.note && line) })));
+  app.function("main", body, { schema });
+  return advance(run, app);
+}
+
+test("a call keeps its id if its arguments gain or lose a default, and no later call takes that id", async () => {
+  for (const [first, second] of [
+    [{}, { note: "none" }],
+    [{ note: "none" }, {}],
+  ]) {
+    const run = new OneRun([], "run", { input: pack([{ text: "a" }]) });
+    const body = (changes) => async (ctx, lines) => {
+      const id = await ctx.startChild(add.of("a"), { lines: [{ ...lines[0], ...changes }] });
+      await ctx.startChild(add.of("a"), { lines: [{ text: "a", ...first }] });
+      return id;
+    };
+    const start = ({ id }) => run.add("childWorkflowExecutionStarted", { initiatedEventId: id });
+    await withDefaults(run, first, body());
+    start(callsOf(run)[0]);
+    await rejects(withDefaults(run, second, body({ note: "urgent" })), /other arguments/);
+    await withDefaults(run, second, body());
+    start(callsOf(run)[1]);
+    const ids = callsOf(run).map((one) => one.workflowId);
+    equal(new Set(ids).size, 2);
+    for (const last of [first, second]) equal((await withDefaults(new OneRun(run.events), last, body())).result, ids[0]);
+  }
+});
+
+test("a waiting method's call may gain a default of its state", async () => {
+  const run = granted(pack({ count: 1 }));
+  const deploy = (initial) =>
+    advance(
+      run,
+      appOf(initial, (ctx) => ctx.child(add.of("a"), ctx.state)),
+    );
+  for (const initial of [{ count: 0 }, { count: 0, note: "none" }]) await deploy(initial);
+  equal(callsOf(run).length, 1);
+});
+
+test("a map keeps its batches if its items gain or lose a default", async () => {
+  const item = new App("other").remote("item", { queue: "other" });
+  const releases = [{}, { note: "n".repeat(200) }];
+  for (const [first, second] of [releases, [...releases].reverse()]) {
+    const run = new OneRun([], "run", { input: pack(Array.from({ length: 400 }, (_, at) => ({ text: `${at}`.padEnd(1_200) }))) });
+    const deploy = (defaults, changes) =>
+      withDefaults(run, defaults, (ctx, lines) => ctx.map(item, [{ ...lines[0], ...changes }, ...lines.slice(1)], { limit: 1 }));
+    await deploy(first);
+    await rejects(deploy(second, { note: "urgent" }), /differ in a value/);
+    await deploy(second);
+    equal(callsOf(run).length, 1);
+  }
+});
+
 test("a second call with one id must have the same method and input, and each call names its method", async () => {
   const take = new App("other").remoteObject("Account", { queue: "bank" }).remoteMethod("take");
   const call = (ctx, method, value) => ctx.child(method.of("a").options({ id: "pay" }), value);

@@ -54,6 +54,8 @@ export class Run extends RunState {
   heldKeys?: string[];
   /** By their ids, its calls of objects: whether each is a compensation, and the digest of its first request. */
   calls?: Map<string, { isUndo: boolean; digest?: string }>;
+  /** The recorded keys of calls whose arguments have gained or lost a default since. No further call may derive them. */
+  formerKeys?: Set<unknown>;
   hasTimeout = false;
   private stateMarker?: Init<api.Command>;
   private maps?: MapState;

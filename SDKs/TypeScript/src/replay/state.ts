@@ -4,6 +4,7 @@ import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
 import { isDeepStrictEqual } from "node:util";
 import { ignore, Unfit } from "../errors";
 import type { Logger, Schema, StepOptions } from "../options";
+import { Unset } from "../values/defaults";
 import { FORMAT_1, type Pins } from "../values/rules";
 import { PIN_MARKER } from "../wire/names";
 import type { Init } from "../wire/protobuf";
@@ -68,6 +69,7 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   /** Commands that nothing waits for: markers and search attributes. */
   readonly notes: Init<api.Command>[] = [];
   /** The values that schemas have drawn. */
+  readonly unset = new Unset();
   pins?: Map<string, { payload: api.Payload; eventId?: number }>;
   /** Its worker moves large values to a store. */
   readonly hasStore = this.host.client?.settings.store !== undefined;

@@ -42,6 +42,25 @@ export function defaultAt(unset: Default[] | undefined, path: Path, value: unkno
   });
 }
 
+/** The constant defaults that a run has met. They go by the names of their fields, because code copies and nests what it has read. */
+export class Unset {
+  readonly forms = new Map<string | null | undefined, Set<string>>();
+
+  add(defaults: Default[]): void {
+    for (const [path, form] of defaults)
+      this.forms.set(path.at(-1), (this.forms.get(path.at(-1)) ?? new Set<string>()).add(JSON.stringify(form)));
+  }
+
+  /** A copy without the fields that hold one of them. */
+  strip(value: unknown): unknown {
+    if (Array.isArray(value)) return value.map((part) => this.strip(part));
+    if (isCollection(value)) return Reflect.construct(types.isMap(value) ? Map : Set, [this.strip([...value])]);
+    if (!isRecord(value)) return value;
+    const given = Object.entries(value).filter(([key, part]) => !this.forms.get(key)?.has(JSON.stringify(written(part, []))));
+    return Object.fromEntries(given.map(([key, part]) => [key, this.strip(part)]));
+  }
+}
+
 /** What is known about the parts at one path. */
 interface Place {
   path: Default[0];

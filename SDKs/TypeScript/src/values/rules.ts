@@ -7,7 +7,7 @@ import { Format, NEWEST_FORMAT } from "../wire/formats";
 import { NOTES_KEY, SEALED_NOTES_KEY } from "../wire/names";
 import type { Payload, Payloads } from "../wire/schema";
 import { BINARY, bytesOf, CODEC_REMEDY, encodingOf, JSON_PLAIN, pack, put, take } from "../wire/values";
-import { type Default, Defaults } from "./defaults";
+import { type Default, Defaults, type Unset } from "./defaults";
 import { type Form, ownBuffer, type Place, parse, type Serializer } from "./forms";
 import { type Path, pathText } from "./paths";
 import { gapsOf, type Pin, Pinning } from "./pins";
@@ -16,6 +16,7 @@ import { Writer } from "./writer";
 /** A run's record of what its reads have drawn. `key` names a stored value. */
 export interface Pins {
   readonly isReplaying: boolean;
+  readonly unset?: Unset;
   pinned(key: string): Payload | undefined;
   pin(key: string, payload: Payload): void;
 }
@@ -188,9 +189,10 @@ export class Rules extends Format {
     const isRepeated = validation === result && gaps.some((gap) => gap.added.length);
     const second = isRepeated ? (schema["~standard"].validate(value) as Validation<T>) : undefined;
     const pinning = new Pinning(gaps, second, refuse, this.keepsTypes ? this.serializers : undefined);
-    if (!isFirst) {
-      return pinning.apply(pinned ? (take(pinned) as Pin) : { ignored: [], absent: [], defaults: {} }, box).value as T;
-    }
+    const pin: Pin = pinned ? (take(pinned) as Pin) : { ignored: [], absent: [], defaults: {} };
+    pins.unset?.add(pin.unset ?? unset);
+    if (isRepeated && this.hasLenientDigests) pins.unset?.add(this.unsetIn(result.value, schema));
+    if (!isFirst) return pinning.apply(pin, box).value as T;
     pins.pin(key, put({ ...pinning.record(this.checksChanges), unset: unset.length ? unset : undefined }));
     return result.value;
   }

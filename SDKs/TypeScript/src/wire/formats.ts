@@ -65,6 +65,8 @@ export class Format {
   readonly hasSafeEnds = this.number >= 3;
   /** Two calls of objects with one id must have the same method and input. */
   readonly comparesCalls = this.number >= 3;
+  /** Calls and maps are compared without the defaults that nothing has set. A map pins the lengths of its batches. */
+  readonly hasLenientDigests = this.number >= 3;
   /** An unfit signal waits for other code. Otherwise it is set aside for good. */
   readonly keepsUnfitSignals = this.number >= 3;
   /** In development, clocks, random values and I/O in a function stall the run. */

@@ -4,7 +4,7 @@ import { failureOf } from "../../values/failures";
 import { duration } from "../../wire/durations";
 import { MAP_NAME } from "../../wire/names";
 import type { Payloads } from "../../wire/schema";
-import { sizeOf } from "../../wire/values";
+import { put, sizeOf, take } from "../../wire/values";
 import { uuid5 } from "../ids";
 import type { Run } from "../run";
 import { bundle, fittingCount, MAP_FORMAT, type Results, unbundle } from "./messages";
@@ -75,12 +75,21 @@ export class Batches extends Window {
     batch.isDraining = true;
   }
 
+  /** A default that nothing has set changes the sizes of the items, so a pin records a batch that they have cut short. */
+  private fittingCount(first: number, end: number): number {
+    const [run, key] = [this.run, `${this.id} batch ${first}`];
+    if (run.rules.hasLenientDigests && run.isReplaying) return Number(take(run.pinned(key) ?? put(end - first)));
+    const count = fittingCount(this.plan.byteCounts.slice(first, end), this.plan.bundleBytes);
+    if (run.rules.hasLenientDigests && first + count < end) run.pin(key, put(count));
+    return count;
+  }
+
   /** Returns the number of slots that the new batch has taken. */
   private begin(freeCount: number): number {
     const { run, plan } = this;
     const { bundleBytes, resultBytes } = plan;
     const [{ first, end }] = this.waiting.splice(0, 1);
-    const count = fittingCount(plan.byteCounts.slice(first, Math.min(end, first + this.size)), bundleBytes);
+    const count = this.fittingCount(first, Math.min(end, first + this.size));
     if (first + count < end) this.waiting.unshift({ first: first + count, end });
     const slots = Math.min(freeCount, count);
     const workflowId = `map-${uuid5(run.originalId, this.id)}-from-${first}`;

@@ -31,6 +31,8 @@ const RESULT_BYTE_COUNT_MAX = 4 << 20;
 interface MapRecord {
   count: number;
   digest: string;
+  /** The digest without the defaults that nothing has set, if the run has met any. */
+  given?: string;
   limit: number;
   size: number;
   bundleBytes: number;
@@ -97,15 +99,28 @@ export function planMap(run: Run, fn: Startable, items: Iterable<unknown>, optio
     if (key !== undefined) entry.searchAttributes = { indexedFields: keyAttribute(key) };
     return encode(START, entry).toString("latin1");
   });
-  return { ...recordOf(run, id, listed.length, whole.digest("hex"), options.limit), id, template, entries, byteCounts };
+  const given = (): string | undefined => {
+    if (!run.rules.hasLenientDigests || !run.unset.forms.size) return undefined;
+    const hash = createHash("sha256");
+    for (const item of listed) hash.update(itemDigest(fn.name, rules.pack([run.unset.strip(item)], "an item")), "hex");
+    return hash.digest("hex");
+  };
+  return { ...recordOf(run, id, listed.length, whole.digest("hex"), options.limit, given), id, template, entries, byteCounts };
 }
 
 /** The limit and the sizes decide where batches begin, so a map keeps those with which it began. */
-function recordOf(run: Run, id: string, count: number, digest: string, limit: number): MapRecord {
+function recordOf(
+  run: Run,
+  id: string,
+  count: number,
+  digest: string,
+  limit: number,
+  given: () => string | undefined,
+): MapRecord {
   const pinned = run.pinned(id);
   if (pinned) {
     const record = take(pinned) as MapRecord;
-    if (record.digest === digest) return record;
+    if (record.digest === digest || (record.given ?? record.digest) === (given() ?? digest)) return record;
     const error = new Mismatch(
       `[TMPRL1100] Event ${run.pins?.get(id)?.eventId} records ${id} with ${record.count} items, but the function now gives it ` +
         `${count} that differ in a value or in their order. Restore the former code, or guard the change with ctx.patched. ` +
@@ -122,6 +137,7 @@ function recordOf(run: Run, id: string, count: number, digest: string, limit: nu
   const record = {
     count,
     digest,
+    given: given(),
     limit,
     size: Math.min(wantedSize, Math.max(sizeMax, 1)),
     bundleBytes: Math.floor(Math.min(BUNDLE_BYTE_COUNT_MAX, payloadBytes / 4, historyBytes / 16)),

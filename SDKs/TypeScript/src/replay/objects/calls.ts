@@ -4,7 +4,7 @@ import { RunFailed } from "../../errors";
 import { ending, errorOf } from "../../values/failures";
 import type { Model } from "../../values/models";
 import { comparable, type Notes, notesOf, withNotes } from "../../values/rules";
-import { DELAY_HEADER, KEYS_HEADER, METHOD_HEADER, SAGA_HEADER } from "../../wire/names";
+import { DELAY_HEADER, GIVEN_HEADER, KEYS_HEADER, METHOD_HEADER, SAGA_HEADER } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
 import type { Failure, Header, Payloads } from "../../wire/schema";
 import { put, take } from "../../wire/values";
@@ -31,6 +31,8 @@ export class PlannedCall {
   readonly input: Payloads;
   /** Of the method and the arguments. */
   private readonly digest: string;
+  /** It stays if a deploy adds or removes a default that nothing has set. */
+  readonly given?: string;
   keys = "";
   isInSaga = false;
 
@@ -41,7 +43,12 @@ export class PlannedCall {
     readonly purpose: Purpose,
   ) {
     this.input = fn.inputOf(run.store(args, `the input of ${fn.name}`, run.rules.withNotes(true)));
-    this.digest = digestOfValues(this.input.payloads.map(comparable));
+    const values = this.input.payloads.map(comparable);
+    this.digest = digestOfValues(values);
+    if (run.rules.hasLenientDigests) {
+      const digest = run.unset.forms.size ? digestOfValues(values.map((value) => run.unset.strip(value))) : this.digest;
+      this.given = uuid5(run.originalId, `given ${fn.chosen.id ?? ""} ${digest}`);
+    }
     if (fn.chosen.id) this.claim(fn.callFields(fn.chosen.id, this.input));
   }
 
@@ -62,9 +69,12 @@ export class PlannedCall {
   private start(): Start {
     const { run, fn, input } = this;
     const { id, delay } = fn.chosen;
-    const keys = run.nextId(`keys ${this.name} ${id ?? ""} ${this.digest}`);
+    let keys: string;
+    do keys = run.nextId(`keys ${this.name} ${id ?? ""} ${this.digest}`);
+    while (run.formerKeys?.has(uuid5(run.originalId, keys)));
     const header = run.headerFor(keys, true, this.purpose !== "start");
     header.fields[METHOD_HEADER] = input.payloads[0];
+    if (this.given) header.fields[GIVEN_HEADER] = put(this.given);
     if (delay) header.fields[DELAY_HEADER] = delayOf(delay);
     this.isInSaga = run.sagas.size > 0;
     if (this.isInSaga) header.fields[SAGA_HEADER] = put(run.firstRunId);
@@ -113,8 +123,13 @@ export class Call extends Child {
 
   /** With other arguments it may be another call, which would never act. Its keys derive from them, and from a chosen id. */
   noteRecord(workflowId: string, header: Header): void {
-    if (take(header.fields[KEYS_HEADER]) === this.plan.keys) return;
-    throw differs(this.run, this.eventId, `records the call '${workflowId}', but it now has other arguments or another id`);
+    const [keys, given] = [take(header.fields[KEYS_HEADER]), header.fields[GIVEN_HEADER]];
+    if (keys === this.plan.keys) return;
+    if (!given || take(given) !== this.plan.given)
+      throw differs(this.run, this.eventId, `records the call '${workflowId}', but it now has other arguments or another id`);
+    this.run.formerKeys ??= new Set();
+    this.run.formerKeys.add(keys);
+    super.noteRecord(workflowId, header);
   }
 
   /** An error would make this saga compensate steps that the other run relies on, because both have the same keys. */

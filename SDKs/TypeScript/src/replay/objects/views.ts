@@ -24,6 +24,8 @@ export class Views {
   see(key: string, model: Model, stored: Payload | undefined, keepsUnknown: boolean): Loaded {
     const source = this.run.pinned(key) ?? stored;
     const loaded = model.read(source);
+    this.run.unset?.add(notesOf(source).unset ?? []);
+    if (loaded.gaps.some((gap) => gap.added.length)) this.run.unset?.add(model.scan(loaded.value).unset);
     const isPlain = source && !model.schema && !loaded.gaps.length;
     if (keepsUnknown) loaded.value = withUnknown(loaded);
     if (!isPlain) this.keepValue(key, model, loaded, source);

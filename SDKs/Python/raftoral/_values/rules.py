@@ -19,7 +19,7 @@ from .sets import HAS_FIXED_SEED, with_sorted_sets
 from .stored import columns, notes
 from .stored.annotations import annotations, unwrapped
 from .stored.defaults import shaped
-from .stored.gaps import records_in
+from .stored.gaps import check_set_fields, records_in
 from .stored.hints import ANY, Hint, forget_hints, hint_of
 from .stored.notes import copy_of
 from .stored.pins import Pin
@@ -170,11 +170,13 @@ class Rules(Format):
         is_own: bool = False,
         is_step: bool = False,
         is_state: bool = False,
+        may_drop: bool = False,
     ) -> Any:
         """Raises `Unfit` for a wrong value, and another `UsageError` for a wrong hint or codec.
 
         With `is_own`, the hint is the one with which the value was written, unless the code has changed.
         Then, and in an object's own state, a class of another name has been renamed.
+        Arguments, and what a run reads, must keep their set fields, unless `may_drop`.
         """
         metadata = payload.metadata
         if not self.has_notes and NOTES_KEY in metadata and notes.exceeds_format_1(metadata[NOTES_KEY]):
@@ -220,11 +222,13 @@ class Rules(Format):
             has_copy = is_step and (reader.was_exact or "accepted" in reader.notes)
             needs_copy = bool(reader.conversion_count or reader.has_validated) and not has_copy and declared.may_expire
             has_names = declared.records or declared.has_labels or self.checks_changes and declared.reorders_keys
-            if needs_copy or (reader.conversion_count or reader.incomplete) and has_names:
+            # Calls of objects are read by the newest rules in any run, so the run's own decide.
+            may_lose = bool(reader.has_unknown and (pins or is_own) and not may_drop and getattr(pins, "rules", self).keeps_set_fields)
+            if needs_copy or may_lose or (reader.conversion_count or reader.incomplete) and has_names:
                 pin = Pin(_recorded(pins, key), reader, self.checks_changes)
                 if needs_copy and pins and pin.is_first:
                     pin.accepted = copy_of(value, text, declared, self.refuses_losses)
-                self._settle(value, shaped(text, noted), declared, pin, pins, key)
+                self._settle(value, shaped(text, noted), declared, pin, pins, key, may_lose)
             return value
         except ValidatorBug as problem:
             raise UsageError(f"{what} cannot be read: {problem}. Fix the validator, or let it raise ValueError") from None
@@ -236,7 +240,7 @@ class Rules(Format):
             if pauses_collector:
                 gc.enable()
 
-    def _settle(self, value: Any, data: Any, hint: Hint, pin: Pin, pins: Pins | None, key: str) -> None:
+    def _settle(self, value: Any, data: Any, hint: Hint, pin: Pin, pins: Pins | None, key: str, may_lose: bool) -> None:
         if self.checks_changes and hint.has_labels:
             pin.check_meanings(value)
         records = [found for found in records_in(value, data, hint) if pin.concerns(found.value)]
@@ -248,6 +252,8 @@ class Rules(Format):
                 pin.settle(found)
         if pins and self.refuses_losses:
             pin.check_removals(value, data)
+        if may_lose:
+            check_set_fields(value, data)
         if pins and (content := pin.content()):
             pins.pin(key, plain.pack(content).payloads[0])
 

@@ -56,7 +56,7 @@ class StateType:
         if noted and (value := columns.read(payload.data, noted, hint_of(self.hint), True)) is not MISSING:
             return value, None
         try:
-            value = STRICT.take(payload, self.hint, self.what, pins, key, is_state=not self.is_remote)
+            value = STRICT.take(payload, self.hint, self.what, pins, key, is_state=not self.is_remote, may_drop=True)
         except Unfit as error:
             # A state outlives its runs, so the advice for other values would delete data.
             raise Unfit(str(error).replace(REMEDY, REPLAY_REMEDY)) from None

@@ -84,9 +84,19 @@ class Batches(Window):
             self.size = min(2 * self.size, self.plan.record["size"])
         batch.is_draining = True
 
+    def fitting_count(self, first: int, end: int) -> int:
+        """A field that nothing has set changes the sizes of the items, so a pin records a batch that they have cut short."""
+        run, key = self.run, f"{self.id} batch {first}"
+        if run.rules.has_lenient_digests and run.is_replaying:
+            return end - first if (pinned := run.pinned(key)) is None else int(values.take(pinned))
+        count = fitting_count(self.plan.byte_counts[first:end], self.plan.record["bundleBytes"])
+        if run.rules.has_lenient_digests and first + count < end:
+            run.pin(key, values.pack(count).payloads[0])
+        return count
+
     def begin(self, free_count: int) -> _Batch:
         run, plan, (first, end) = self.run, self.plan, heapq.heappop(self.waiting)
-        count = fitting_count(plan.byte_counts[first : min(end, first + self.size)], plan.record["bundleBytes"])
+        count = self.fitting_count(first, min(end, first + self.size))
         if first + count < end:
             heapq.heappush(self.waiting, (first + count, end))
         batch = self.batches[first] = _Batch(first, count, min(free_count, count), f"map-{run.key(self.id)}-from-{first}")

@@ -54,6 +54,7 @@ class Shaped(dict[str, Any]):
 
     table: Sequence[Shape]
     shapes: dict[str, int]
+    class_name = ""
     # The fingerprints with which fields are unset. A mapping has None.
     defaults: dict[str, str | None] | None = None
 
@@ -83,7 +84,8 @@ def shaped(text: bytes, noted: bytes) -> Any:
         entries = Shaped(zip(data, map(walk, data.values(), shapes), strict=True))
         entries.table, entries.shapes = table, dict(zip(data, shapes, strict=True))
         if kind == "record":
-            knows_given, prints = defaults.get(table[details[0]][1], (False, {}))
+            entries.class_name = table[details[0]][1]
+            knows_given, prints = defaults.get(entries.class_name, (False, {}))
             names = enumerate(zip(data, details[3:] or data, strict=True))
             entries.defaults = {key: prints.get(name) for at, (key, name) in names if not knows_given or at in details[2]}
         return entries

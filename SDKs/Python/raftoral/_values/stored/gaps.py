@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from .building import validated
 from .defaults import is_unset
 from .hints import ANY, Hint, hint_of
-from .records import MISSING, Record, record_of
+from .records import MISSING, Record, lineage, record_of, short_name
 from .shapes import ATOMS, Problem
 
 Path = tuple[str | int, ...]
@@ -134,6 +134,12 @@ class Dropped(NamedTuple):
     # The fields that lead to it. Without positions and the keys of mappings, a pin does not grow with a collection.
     place: tuple[str, ...]
     is_excused: bool = False
+    # A class of the reader's name has written it.
+    is_own: bool = False
+
+
+def _is_written_by(data: Any, cls: type) -> bool:
+    return short_name(getattr(data, "class_name", "")) == short_name(lineage(cls)[0])
 
 
 def retired(cls: type) -> set[str]:
@@ -153,7 +159,8 @@ def dropped_in(value: Any, data: Any, concerns: Callable[[object], bool], place:
             if name := record.name_of.get(key):
                 yield from dropped_in(getattr(value, name, None), part, concerns, (*place, key))
             elif concerns(value) and key not in record.extras(value):
-                yield Dropped((*place, key), key in record.derived or key in retired(record.cls) or is_unset(data, key))
+                is_excused = key in record.derived or key in retired(record.cls) or is_unset(data, key)
+                yield Dropped((*place, key), is_excused, _is_written_by(data, record.cls))
     elif isinstance(value, dict) and isinstance(data, dict):
         # A TypedDict drops and orders keys, and other mappings may convert them.
         has_same_keys = value.keys() <= data.keys()
@@ -169,4 +176,12 @@ def dropped_in(value: Any, data: Any, concerns: Callable[[object], bool], place:
         records = list(filter(None, map(record_of, set(map(type, value)))))
         for row, key in [(part, key) for part in data if records and isinstance(part, dict) for key in part]:
             if not any(key in one.name_of or one.allows_extras for one in records):
-                yield Dropped((*place, key), is_unset(row, key) or any(key in retired(one.cls) for one in records))
+                is_excused = is_unset(row, key) or any(key in retired(one.cls) for one in records)
+                yield Dropped((*place, key), is_excused, any(_is_written_by(row, one.cls) for one in records))
+
+
+def check_set_fields(value: Any, data: Any) -> None:
+    """A newer sender may have set a field that decides what to do, such as the amount of a partial refund."""
+    for one in dropped_in(value, data, lambda _: True):
+        if one.is_own and not one.is_excused:
+            raise Problem("is set, but its class lacks that field here; add the field, or list it in the class's __retired_fields__ to ignore it", *one.place)

@@ -14,17 +14,13 @@ from .gaps import REMEDY, retired
 from .hints import ANY, Hint, hint_of
 from .labels import labels_of, member_named
 from .normalizing import is_changed, with_zones
-from .records import CACHED_TYPE_COUNT_MAX, MISSING, lineage
+from .records import CACHED_TYPE_COUNT_MAX, MISSING, lineage, short_name
 from .serializers import serializer_named
 from .shapes import BINARY, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, DictKey, OtherClass, Problem, Shape, is_plain, spread
 
 # The name of a stored class comes from outside.
 _CACHED_NAME_LENGTH_MAX = 500
 _PLAIN_SHAPES: dict[type, Shape] = {list: ("list", [PLAIN]), dict: ("dict", [PLAIN], [PLAIN])}
-
-
-def _short(name: str) -> str:
-    return name.replace(":", ".").rpartition(".")[2]
 
 
 def namesakes(hint: Hint, name: str) -> tuple[list[Hint], bool]:
@@ -38,7 +34,7 @@ def _namesakes(hint: Hint, name: str) -> tuple[list[Hint], bool]:
     members += [hint_of(type(option)) for option in hint.literals if isinstance(option, Enum)]
     same = [member for member in members if lineage(member.cls)[0] == name]
     moved = same or [one for one in members if lineage(one.cls)[0].partition(":")[2] == name.partition(":")[2]]
-    moved = moved or [member for member in members if _short(lineage(member.cls)[0]) == _short(name)]
+    moved = moved or [member for member in members if short_name(lineage(member.cls)[0]) == short_name(name)]
     if len({lineage(member.cls)[0] for member in moved}) > 1:
         raise OtherClass(f"was stored as {name}, and several classes of {hint} have that name")
     return moved, bool(same)
@@ -65,7 +61,7 @@ class Reader:
         self.is_checked = False
         # The whole value has passed the validators of this hint.
         self.is_accepted = False
-        self.has_validated = False
+        self.has_validated = self.has_unknown = False
         # What may be read otherwise than it was meant.
         self.doubts: list[Problem] = []
         self.conversion_count = 0
@@ -237,14 +233,14 @@ class Reader:
             if moved:
                 value = self.instance_of(data, shape, hint, moved, is_same or self.is_declared)
                 return value if name == names[0] else self.conversion(value, index)
-        if self.takes_renames and not hint.admits_any and _short(names[0]) not in self.rivals:
+        if self.takes_renames and not hint.admits_any and short_name(names[0]) not in self.rivals:
             members = hint.named or [hint_of(type(option)) for option in hint.literals if isinstance(option, Enum)]
             if len({member.cls for member in members}) == 1:
                 self.has_renamed = True
                 return self.instance_of(data, shape, hint, members, True)
         if not hint.admits_any:
             self.converted[names[0]] = hint
-        return self.conversion(self.stranger(data, shape, hint, _short(names[0])), index)
+        return self.conversion(self.stranger(data, shape, hint, short_name(names[0])), index)
 
     def instance_of(self, data: Any, shape: Shape, hint: Hint, members: list[Hint], is_same: bool) -> Any:
         try:
@@ -268,7 +264,7 @@ class Reader:
             members = [] if self.is_declared else hint.bare_members
         classes = {one.cls for one in members if one.cls and issubclass(one.cls, serializer.cls)}
         if len(classes) != 1 and not hint.admits_any:
-            raise OtherClass(f"was stored as {_short(stored)}, which {hint} does not name")
+            raise OtherClass(f"was stored as {short_name(stored)}, which {hint} does not name")
         dumped = Reader({"shapes": self.table}, True).read(data, index, ANY)
         if classes:
             return loaded(serializer, dumped, classes.pop())
@@ -282,7 +278,7 @@ class Reader:
         problem: Problem = OtherClass(f"was stored as {name}, which {hint} does not name")
         named = hint.named
         for member in [] if hint.admits_any else named:
-            if _short(lineage(member.cls)[0]) not in rivals:
+            if short_name(lineage(member.cls)[0]) not in rivals:
                 try:
                     readings.append(self.of_class(data, shape, [member], False))
                 except Problem as found:
@@ -383,7 +379,7 @@ class Reader:
             if index and (shape := self.table[index])[0] == "normalized":
                 part, index = (json.loads(shape[2]), shape[3]) if is_same else (part, shape[1])
             if field is None:
-                entries.unknown[key] = part
+                entries.unknown[key], self.has_unknown = part, True
             elif not index and type(part) in field.atoms:
                 entries.exact[name] = part
             elif not is_same and self.table[index][-1] in ("base64", "hex"):
@@ -465,5 +461,5 @@ class ExactReader(Reader):
                 raise
         kind, *details = self.table[index]
         kind = kind if index else type(data).__name__
-        former = _short(self.table[details[0]][1]) if kind in ("record", "root", "object") else kind
+        former = short_name(self.table[details[0]][1]) if kind in ("record", "root", "object") else kind
         raise OtherClass(f"was stored as {former}, and would now be converted to {hint}; keep the former type")

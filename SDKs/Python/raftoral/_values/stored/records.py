@@ -81,6 +81,10 @@ def lineage(cls: type) -> tuple[str, ...]:
     return tuple(dict.fromkeys(f"{_module_name(one)}:{one.__qualname__}" for one in map(generic_origin, (cls, *bases))))
 
 
+def short_name(name: str) -> str:
+    return name.replace(":", ".").rpartition(".")[2]
+
+
 class Record:
     def __init__(self, cls: Any) -> None:
         self.cls = cls

@@ -109,11 +109,8 @@ package final class DeclarationCalls: FeatureCalls {
             }
         } completion: { [self] in
             // A caller that only adds is about to start runs, so all shards need the limits first.
-            guard request.workerKey.isEmpty, namespace.isSpread else { return call.respond(response) }
-            workflows.syncShards(of: namespace.record, timeout: workflows.patience(of: call)) { _, failure in
-                guard let failure else { return call.respond(response) }
-                call.failAsUnavailableEverywhere("the limits are declared, but \(failure): try again when it is back")
-            }
+            guard request.workerKey.isEmpty else { return call.respond(response) }
+            workflows.awaitCopies(of: namespace, for: call) { call.respond(response) }
         }
     }
 

@@ -143,12 +143,18 @@ extension Workflows {
             let message = response?(result)
             let respond = { response == nil ? call.respond([]) : call.respond(to: outcome) { _ in message } }
             // A split may have frozen the namespace right after the entry.
-            guard let home = engine.namespaces[name] ?? before, home.isSpread else { return respond() }
-            syncShards(of: home.record, timeout: patience(of: call)) { _, failure in
-                guard let failure else { return respond() }
-                let reason = "namespace '\(name)' is changed, but \(failure): it gets the change when it is back"
-                call.failAsUnavailableEverywhere(reason)
-            }
+            awaitCopies(of: engine.namespaces[name] ?? before, for: call, respond)
+        }
+    }
+
+    /// Calls `respond` once all shards have the settings of their home. If one does not answer, the call fails.
+    func awaitCopies(of home: Namespace?, for call: any ServiceCall, _ respond: @escaping () -> Void) {
+        guard let home, home.isSpread else { return respond() }
+        let name = home.name
+        syncShards(of: home.record, timeout: patience(of: call)) { _, failure in
+            guard let failure else { return respond() }
+            let reason = "namespace '\(name)' is changed, but \(failure): it gets the change when it is back"
+            call.failAsUnavailableEverywhere(reason)
         }
     }
 }

@@ -31,7 +31,7 @@ OTHER_EDITS = (
     *(f"model of {kind}" for kind in ("app", "step", "signal", "call", "child", "map", "entry")),
 )  # fmt: skip
 # A message that has these words names the line which this field of an app stands for.
-REMEDIES = {"allow_new_arguments": "allowsNewArguments", "give it a default": "hasDefaults"}
+REMEDIES = {"allow_new_arguments": "allowsNewArguments", "give it a default": "hasDefaults", "__retired_fields__": "retiresNotes"}
 
 
 def lines(app, *kinds):
@@ -131,8 +131,11 @@ def course(block, cents):
     return effects, seen
 
 
-def check_order(versions, cents, returned, entries):
-    """The order has done what one of the versions says, each effect once, and has never seen a value change."""
+def check_order(versions, cents, returned, entries, may_lose_note):
+    """The order has done what one of the versions says, each effect once, and has never seen a value change.
+
+    `may_lose_note` takes the name of a line, and whether the code that has read its value first has seen no note.
+    """
     acts = [entry for entry in entries if "key" in entry]
     done = [(entry["what"], entry["cents"]) for entry in acts]
 
@@ -143,10 +146,11 @@ def check_order(versions, cents, returned, entries):
         sorted(done) == sorted(effects) and ordered(done) == ordered(effects) and [tuple(one[:2]) for one in returned] == seen
         for effects, seen in (course(app, cents) for app in versions)
     ), f"order {cents} has followed neither version: it did {done}, and saw {returned}"
-    # If the code that reads a value first ignores its note, later code may see the note or not.
-    unprotected = {label for entry in entries for label, _, note in entry.get("read", []) if not note}
+    ignored = {label for entry in entries for label, _, note in entry.get("read", []) if not note}
+    unprotected = {label for label, *_ in returned if may_lose_note(label, label in ignored)}
     for entry in acts:
         assert entry["attempt"] == 1, entry
+        assert not entry.get("made") or entry["what"] in unprotected or entry["made"] in returned, f"{returned} lacks the result of {entry}"
         for seen, last in zip(entry["seen"], returned, strict=False):
             length = 2 if seen[0] in unprotected else 3
             assert seen[:length] == last[:length], f"{entry} contradicts {returned}"

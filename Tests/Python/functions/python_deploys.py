@@ -77,6 +77,8 @@ class Shop:
             default = ... if shape == "required field" and not self.tree.get("hasDefaults") else ""
             note = {"note": (str, default)} if shape in ("unset field", "set field", "required field") else {}
             self.models[name] = self.model(line, label=(str, ...), **cents, **note)
+            if self.tree.get("retiresNotes") and not note:
+                self.models[name].__retired_fields__ = ("note",)
         model = self.models.get(name)
         match line["kind"]:
             case "app":
@@ -166,7 +168,7 @@ class Shop:
         model, cents, has_key = self.models[line["name"]], seen[0][1], line["kind"] == "step"
 
         def in_thread(value, _text, before) -> model:
-            act(self.name, value.label, cents, before, has_key)
+            act(self.name, value.label, cents, before, has_key, made=read(value))
             return value
 
         async def on_loop(value, text, before) -> model:

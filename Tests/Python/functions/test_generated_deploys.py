@@ -38,7 +38,9 @@ class Shop:
 
     def __init__(self, name, edits, versions):
         self.name, self.edits, self.versions = name, edits, versions
-        self.orders, self.unsent, self.remedies = {}, [], {}
+        self.orders, self.unsent = {}, []
+        # The lines that messages have named, and those of them that are deployed.
+        self.named, self.remedies = {}, {}
 
     def __str__(self):
         old, new = ([{key: one[key] for key in one.keys() - {"parts"}} for one in lines(app)] for app in self.versions)
@@ -122,15 +124,16 @@ class Round:
         wait_for("all runs rest", lambda: not any(self.busy()))
 
     def has_finished(self):
-        """Whether runs are left only in shops whose messages name a line that no worker has yet."""
+        """Whether runs are left only in shops where both versions have stalled a run, and have named a line that they lack."""
         waits = self.waits()
         # A history lacks the message of the second version that stalls.
-        logged = [line for worker in self.workers.values() for line in worker.err.text.splitlines() if "waits for a fix" in line]
+        logs = [[line for line in worker.err.text.splitlines() if "waits for a fix" in line] for worker in self.workers.values()]
         for wait in waits:
-            if wait.is_stuck:
-                message = "".join(line for line in logged if wait.workflow_id in line)
-                self.shop_of[wait.workflow_id].remedies |= {field: True for word, field in REMEDIES.items() if word in message}
-        return all(self.shop_of[wait.workflow_id].remedies for wait in waits)
+            messages = [next((line for line in reversed(log) if wait.workflow_id in line), "") for log in logs]
+            if wait.is_stuck and all(messages):
+                shop = self.shop_of[wait.workflow_id]
+                shop.named |= {field: True for words, field in REMEDIES.items() if words in "".join(messages)}
+        return all(shop.named != shop.remedies for shop in (self.shop_of[wait.workflow_id] for wait in waits))
 
     def deploy(self):
         """Each worker starts and stops while the runs are busy."""
@@ -150,21 +153,21 @@ class Round:
         self.load(1, starts=False)
         self.settle()
 
-    def give_time(self, condition):
-        """If the condition never holds, `faults` tells of the runs that are left."""
-        with contextlib.suppress(AssertionError):
-            wait_for("the runs end", condition)
-
     def finish(self):
         """Both versions serve what the old one has left. Then the lines that the messages name are deployed."""
-        if self.waits():
+        while self.waits():
+            if NEW in self.workers:
+                for shop in self.shops:
+                    shop.remedies = dict(shop.named)
+                self.stop(NEW)
+                self.stop(OLD)
+                self.serve(OLD)
             self.serve(NEW)
-            self.give_time(self.has_finished)
-        if self.waits():
-            for version in OLD, NEW:
-                self.stop(version)
-                self.serve(version)
-            self.give_time(lambda: not self.waits())
+            try:
+                wait_for("the runs end", self.has_finished)
+            except AssertionError:
+                # `faults` tells of the runs that are left.
+                return
 
     def faults(self):
         """Yields each shop with what is wrong in it."""
@@ -186,8 +189,14 @@ class Round:
                     yield shop, error
 
     def check_effects(self, shop, entries):
+        def may_lose_note(line, is_ignored):
+            """A reader may ignore the keys of plain JSON, as clients and TypeScript write it."""
+            is_plain = self.site.language == "typescript" or line.startswith(("app", "signal"))
+            return "retiresNotes" in shop.remedies or (is_ignored and is_plain)
+
         for cents, run in shop.orders.items():
-            check_order(shop.versions, cents, result(run), [entry for entry in entries if abs(entry["cents"]) // 10 == cents // 10])
+            own = [entry for entry in entries if abs(entry["cents"]) // 10 == cents // 10]
+            check_order(shop.versions, cents, result(run), own, may_lose_note)
         accounts = self.site.app.remote_object(f"{shop.name}Account", queue=self.site.queue)
         check_states({key: self.site.client.read(accounts, key) for key in KEYS}, entries)
 

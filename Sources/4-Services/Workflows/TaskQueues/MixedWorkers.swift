@@ -15,8 +15,10 @@ struct MixedWorkers {
 extension TaskDispatcher {
     /// Puts a poll first that may take the task. Without one, returns the time until which the task waits for it.
     func choosePoller(for entry: TaskQueue.Entry, in queue: TaskQueue) -> Nanoseconds? {
-        guard let sdk = engine.run(entry.stored.position.run)?.sdk, sdk.format > 0 else { return nil }
+        guard let run = engine.run(entry.stored.position.run), run.sdk.format > 0 else { return nil }
+        let sdk = run.sdk
         let now = now
+        queue.chooseWorkerInTurn(for: entry.task, of: run)
         let soon = now + .milliseconds(MixedWorkers.newerWorkerMilliseconds)
         if let newer = queue.pollers.first, sdk.admits(newer.sdkFormat) {
             queue.mixed.newerExpectedUntil = soon
@@ -35,5 +37,24 @@ extension TaskDispatcher {
             queue.mixed.newerExpectedUntil = soon
         }
         return now < queue.mixed.newerExpectedUntil ? queue.mixed.newerExpectedUntil : nil
+    }
+}
+
+extension TaskQueue {
+    /// A task that workers have given back or failed goes to each waiting worker in turn. In the order of the polls, a worker that
+    /// has sent many would get it again and again, although another one can take it.
+    fileprivate func chooseWorkerInTurn(for task: QueuedTask, of run: Execution) {
+        let tryCount =
+            switch task {
+            case .activity(_, let eventID): Int(run.activities.element(ofEvent: eventID)?.returnCount ?? 0)
+            case .workflow: Int(run.stall.trouble?.count ?? 0)
+            case .admission, .stalled, .query: 0
+            }
+        guard tryCount > 0, !isSticky else { return }
+        let polls = pollers.filter { run.sdk.admits($0.sdkFormat) }
+        let workers = Array(Set(polls.map(\.workerKey))).ordered()
+        guard let poll = polls.first(where: { $0.workerKey == workers[tryCount % workers.count] }) else { return }
+        remove(poll)
+        addFirst(poll)
     }
 }

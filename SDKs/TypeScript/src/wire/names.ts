@@ -72,8 +72,6 @@ export const STATE_NAME = "raftoral/state";
 export const METHOD_HEADER = "raftoral-method";
 /** The header with the objects whose keys the waiting ancestors of a run hold. */
 export const HELD_HEADER = "raftoral-held";
-/** The header of a call that has a digest of its id and its arguments, without the defaults that nothing has set. */
-export const GIVEN_HEADER = "raftoral-given";
 /** The header of a call that a saga has made. No reset may drop it. */
 export const SAGA_HEADER = "raftoral-saga";
 /** The header of a signal or an update whose id its sender has chosen. */

@@ -4,7 +4,7 @@ import { RunFailed } from "../../errors";
 import { ending, errorOf } from "../../values/failures";
 import type { Model } from "../../values/models";
 import { comparable, type Notes, notesOf, withNotes } from "../../values/rules";
-import { DELAY_HEADER, GIVEN_HEADER, KEYS_HEADER, METHOD_HEADER, SAGA_HEADER } from "../../wire/names";
+import { DELAY_HEADER, KEYS_HEADER, METHOD_HEADER, SAGA_HEADER } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
 import type { Failure, Header, Payloads } from "../../wire/schema";
 import { put, take } from "../../wire/values";
@@ -17,6 +17,9 @@ import type { Run } from "../run";
 import { differs } from "../verdict";
 
 export const CALL_REMEDY = "the id of a call stands for one method and one input, so give another call another id";
+
+/** The header of a call that has a digest of its id and its arguments, without unset defaults. Only this SDK reads it. */
+const GIVEN_HEADER = "raftoral-given";
 
 type Purpose = "await" | "start" | "undo";
 

@@ -2,7 +2,7 @@
 
 import json
 
-from command_line.test_function_ids import API, function, node  # noqa: F401
+from command_line.played_functions import API, function, node  # noqa: F401
 from support import http_client
 from support.commands import refusal, succeed
 

@@ -23,34 +23,13 @@ from raftoral._values.rules import STRICT, UNKNOWN
 from raftoral._values.states import StateType
 
 from functions import memory_history
+from functions.class_kinds import KINDS
 from functions.generated_values import History
+from functions.loops import Loop
 from functions.sites import needs_raftoral
 from functions.state_changes import call, model, stored
-from functions.test_reordered_python import Loop
 from support.nodes import PATIENCE
 
-
-def maker(make, field, factory_name):
-    """A default that is a class becomes a factory."""
-    return lambda name, **fields: make(
-        name, {key: (hint, field(**{factory_name if callable(one) else "default": one})) for key, (hint, one) in fields.items()}
-    )
-
-
-def triples(fields):
-    return [(key, *field) for key, field in fields.items()]
-
-
-def attrs_class(name, fields):
-    return attrs.define(type(name, (), {"__annotations__": {key: hint for key, (hint, _) in fields.items()}} | {key: one for key, (_, one) in fields.items()}))
-
-
-KINDS = {
-    "model": maker(lambda name, fields: model(name, __config__={"extra": "forbid"}, **fields), pydantic.Field, "default_factory"),
-    "dataclass": maker(lambda name, fields: dataclasses.make_dataclass(name, triples(fields)), dataclasses.field, "default_factory"),
-    "attrs": maker(attrs_class, attrs.field, "factory"),
-    "msgspec": maker(lambda name, fields: msgspec.defstruct(name, triples(fields)), msgspec.field, "default_factory"),
-}
 Color = enum.Enum("Color", "RED BLUE")
 Pending, Cancelled = (dataclasses.make_dataclass(name, []) for name in ("Pending", "Cancelled"))
 # The hint, the default, and another value.

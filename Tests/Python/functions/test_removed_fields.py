@@ -41,8 +41,12 @@ def test_a_removed_field_stalls_until_it_is_retired(kind):
         with pytest.raises(Unfit, match="discount"):
             replayed(STRICT, packed, holder[old], holder[new])
         assert replayed(LENIENT, packed, holder[old], holder[new]) == rest
-        if kind != "tuple":
+        # Code that is the first to read it ignores a further key of plain JSON, but no field that an instance has set.
+        if is_foreign or kind == "typed":
             assert replayed(STRICT, packed, holder[new], holder[new]) == rest
+        elif kind != "tuple":
+            with pytest.raises(Unfit, match="discount is set"):
+                replayed(STRICT, packed, holder[new], holder[new])
         if kind != "typed":
             new.__retired_fields__ = ("discount",)
             assert replayed(STRICT, packed, holder[old], holder[new]) == rest

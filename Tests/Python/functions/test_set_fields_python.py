@@ -16,10 +16,9 @@ MAKERS = KINDS | {"model": lambda name, **fields: model(name, **fields)}
 
 
 @pytest.mark.parametrize("make", MAKERS.values(), ids=MAKERS)
-@pytest.mark.parametrize("rules", [STRICT, LENIENT])
 @pytest.mark.parametrize("is_own", [True, False])
-def test_a_set_field_does_not_fit_a_class_of_the_same_name_that_lacks_it(make, rules, is_own):
-    def read(value, hint, rules=rules):
+def test_a_set_field_does_not_fit_a_class_of_the_same_name_that_lacks_it(make, is_own):
+    def read(value, hint, rules=STRICT):
         packed = rules.pack([value], list[type(value)] if is_own else UNKNOWN, "it")
         return rules.take(packed.payloads[0], list[hint], "it", History(), "it", is_own)[0]
 
@@ -28,8 +27,8 @@ def test_a_set_field_does_not_fit_a_class_of_the_same_name_that_lacks_it(make, r
         read(new(order="a", partial=20), old)
     for value in new(order="a"), other(order="a", partial=20), {"order": "a", "partial": 20}:
         assert read(value, old) == old(order="a")
-    for former in FORMAT_2, FORMAT_2_STRICT:
-        assert read(new(order="a", partial=20), old, former) == old(order="a")
+    for rules in FORMAT_2, FORMAT_2_STRICT, LENIENT:
+        assert read(new(order="a", partial=20), old, rules) == old(order="a")
     old.__retired_fields__ = ("partial",)
     assert read(new(order="a", partial=20), old) == old(order="a")
 

@@ -74,7 +74,7 @@ class Format:
         # The digest of a step's arguments ignores the order of keys, and defaults that nothing has set. A map pins the lengths of its batches.
         self.has_lenient_digests = since_3
         # An instance does not fit a class of its name that lacks a field which it has set.
-        self.keeps_set_fields = since_3
+        self.keeps_set_fields = since_3 and is_strict
         # A `Date` of TypeScript is read as a time, not as its text.
         self.has_dates = since_3
         # An unfit signal waits for other code. Otherwise it is set aside for good.

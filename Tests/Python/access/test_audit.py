@@ -56,7 +56,9 @@ def test_only_reads_are_marked_as_changing_nothing():
     )
     silent = [path for path, row in ROWS.items() if row["audit"] == "none" and row["role"] not in ("anyone", "peer", "peer or reader")]
     assert [path for path in silent if not reads.search(path)] == []
-    assert {row["role"] for row in ROWS.values() if row["audit"] == "work"} == {"worker"}
+    # Each worker repeats its declarations every few seconds.
+    others = [path.rpartition("/")[2] for path, row in ROWS.items() if row["audit"] == "work" and row["role"] != "worker"]
+    assert others == ["Declare"]
 
 
 def fill_secrets(message):

@@ -50,8 +50,9 @@ class Decider:
         self.pace = SimpleNamespace(seconds=lambda _: 0)
         self.client.channel, self.client.learn_limits = SimpleNamespace(spawn=ignore), ignore
         self.runs = Runs(self, 1)
-        # No server could take the report of a failure.
-        self.runs.stalls.report = ignore
+        # No server could take the report of a failure. The SDK of 0.5 has no such part.
+        if hasattr(self.runs, "stalls"):
+            self.runs.stalls.report = ignore
 
     def __enter__(self):
         return self

@@ -197,7 +197,7 @@ def test_a_function_catches_the_class_that_its_step_has_raised(shop, strict):
     [
         ("def charge", "Declined.__name__ = Declined.__qualname__ = 'Refused'\nRefused = Declined\ndef charge"),
         ("*, ordered: date, due: date = date(2002, 2, 2)", "gift=False, *, note='', due: date = date.min, ordered: date"),
-        ("*, ordered: date, due: date = date(2002, 2, 2)", "due: date, ordered: date"),
+        ("*, ordered: date, due: date = date(2002, 2, 2)", "due: date = date.min, ordered: date = date.min"),
     ],
     ids=["alias", "reordered", "positional"],
 )
@@ -214,9 +214,10 @@ def test_a_run_sees_the_same_after_a_harmless_change(shop, old, new):
         ("(PaymentError, code=402)", "(PaymentError, ValueError, code=402)", "other base classes"),
         ("card: Card, *", "card: int, *", "the field card of Declined"),
         ("card: Card, *", "means: Card, *", "restore the field"),
-        ("due", "until", "unexpected keyword argument 'due'"),
+        ("ordered", "placed", "missing a required argument: 'placed'"),
+        ("due: date = date(2002, 2, 2)", "due: date", "missing a required argument: 'due'"),
     ],
-    ids=["renamed", "not imported", "new base", "field's type", "field's name", "keyword"],
+    ids=["renamed", "not imported", "new base", "field's type", "field's name", "keyword", "required"],
 )
 def test_a_run_stalls_until_a_rollback_if_it_could_see_something_else(shop, old, new, text):
     shop.begin_purchase(strict=False)

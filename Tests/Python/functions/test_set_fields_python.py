@@ -7,10 +7,10 @@ from raftoral._errors import Unfit
 from raftoral._values.rules import FORMAT_2, FORMAT_2_STRICT, LENIENT, STRICT, UNKNOWN
 
 from functions import memory_history
+from functions.class_kinds import KINDS
 from functions.generated_values import History
+from functions.loops import Loop
 from functions.state_changes import model
-from functions.test_reordered_python import Loop
-from functions.test_safe_changes_python import KINDS
 
 MAKERS = KINDS | {"model": lambda name, **fields: model(name, **fields)}
 

@@ -299,7 +299,7 @@ final class ReplayTests: XCTestCase {
         let result = cluster.apply(held[0].command, origin: held[0].origin)
         XCTAssertEqual(result, .refused(.runEnded(id, .completed)))
         cluster[1].runtime = runtime
-        held[0].completion(.applied(result))
+        held[0].completion(ProposalOutcome(.success(result)))
         cluster.run()
         XCTAssertEqual(runtime?.executingRunCount, 0)
         XCTAssertEqual(runtime?.taskCount, 0)

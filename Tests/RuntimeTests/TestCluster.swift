@@ -122,12 +122,12 @@ final class TestCluster {
         // What a dead node had under way is lost with it.
         guard self[proposal.node].runtime != nil else { return true }
         if let failure = fault?(proposal.command) {
-            proposal.completion(.failed(failure))
+            proposal.completion(ProposalOutcome(.failure(failure)))
             return true
         }
         let isLost = losesAnswer?(proposal.command) ?? false
         let result = apply(proposal.command, origin: proposal.origin)
-        proposal.completion(isLost ? .failed(.outcomeUnknown("lost")) : .applied(result))
+        proposal.completion(ProposalOutcome(isLost ? .failure(.outcomeUnknown("lost")) : .success(result)))
         return true
     }
 

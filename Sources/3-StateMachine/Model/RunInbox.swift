@@ -90,3 +90,24 @@ struct RunInbox {
         answers[position] = answer
     }
 }
+
+// The two ends of a mirror.
+extension RunInbox {
+    func messages(after arrival: Int) -> ArraySlice<RunMessage> {
+        messages[messages.partitioningIndex { $0.arrival > arrival }...]
+    }
+
+    mutating func restore(_ message: RunMessage) { messages.append(message) }
+
+    /// - Parameter arrival: of the message that the record has taken; 0: none.
+    mutating func restore(_ record: HistoryEvent, arrival: Int, updateID: String) {
+        if record.kind == .answer, let position = record.answeredPosition {
+            didAnswer(at: position, by: record.position)
+        }
+        guard arrival > 0 else { return }
+        arrivals[record.position] = arrival
+        openUpdates[record.position] = updateID.isEmpty ? nil : updateID
+        let index = messages.partitioningIndex { $0.arrival >= arrival }
+        if index < messages.count, messages[index].arrival == arrival { messages.remove(at: index) }
+    }
+}

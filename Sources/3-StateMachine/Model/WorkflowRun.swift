@@ -176,7 +176,9 @@ public final class WorkflowRun {
     package var cancelReason = ""
     /// The steps that have paused and have no record yet, by position.
     package var pauses: [UInt32: StepPause] = [:]
-    private var inbox = RunInbox()
+    var inbox = RunInbox()
+    /// Hears of each position that changes, while a worker executes the run.
+    weak var feed: RunFeed?
     private var progressPosition: UInt32?
     /// The last value of each variable, once the records are dropped.
     private var lastValues: [String: HistoryEvent] = [:]
@@ -270,6 +272,7 @@ extension WorkflowRun {
             records[place].begunMilliseconds = record.timeMilliseconds
         }
         byteCount += record.byteCount
+        _ = feed?.unsentPositions.insert(record.position)
         switch record.kind {
         case .signal, .update:
             guard record.isPending, let value = inbox.take(record.kind, record.key, at: record.position) else { return }
@@ -344,6 +347,7 @@ extension WorkflowRun {
         byteCount += (value?.byteCount ?? 0) + failure.utf8.count
         records[place].isPending = false
         records[place].index = index
+        _ = feed?.unsentPositions.insert(position)
         records[place].timeMilliseconds = timeMilliseconds
     }
 
@@ -387,5 +391,5 @@ extension HistoryEvent {
 
     fileprivate var isValue: Bool { kind == .variable && failure.isEmpty }
 
-    fileprivate var answeredPosition: UInt32? { UInt32(key.prefix { $0 != "/" }) }
+    var answeredPosition: UInt32? { UInt32(key.prefix { $0 != "/" }) }
 }

@@ -29,7 +29,7 @@ extension RunExecution {
     }
 
     func propose(
-        _ command: Command, failures: Int = 0, _ settle: @escaping (RunExecution, CommandResult) -> Verdict
+        _ command: Command, failures: Int = 0, _ settle: @escaping (RunExecution, ProposalOutcome) -> Verdict
     ) {
         if run.isPaused, case .end = command {
             pause.heldEnd = command
@@ -40,7 +40,7 @@ extension RunExecution {
         runtime.propose(command) { [self] outcome in
             unfinishedWorkCount -= workCount
             guard state != .stopped else { return }
-            if case .applied(let result) = outcome, settle(self, result) == .settled { return }
+            if outcome.kind != .again, settle(self, outcome) == .settled { return }
             retry(after: runtime.proposalBackoff(failures: failures)) { execution in
                 // A copy whose fate was unknown may have been applied in the meantime.
                 if let position = command.recordedPosition, execution.isRecorded(position) {
@@ -62,38 +62,26 @@ extension RunExecution {
     }
 
     /// - Parameter command: names the call in the reason of a stall.
-    func judge(_ result: CommandResult, of command: Command? = nil) -> Verdict {
-        switch result {
-        case .refused(let refusal): judge(refusal, of: command)
-        // Applied before, says the machine; if it was, the effect of it has been or will be seen.
-        case .duplicate: .again
-        case .started, .ended, .recorded, .alreadyRecorded, .timerStarted, .timerFired, .ownerChanged, .stalled,
-            .variable, .swapped, .deleted:
-            .settled
-        }
-    }
-
-    private func judge(_ refusal: CommandRejection, of command: Command?) -> Verdict {
-        switch refusal {
-        case .staleEpoch, .runEnded, .unknownRun, .runStalled:
+    func judge(_ outcome: ProposalOutcome, of command: Command? = nil) -> Verdict {
+        switch outcome.kind {
+        case .applied: break
+        case .again, .unspecified, .unrecognized: return .again
+        case .lost:
             reached("a refusal tells a node that it has lost its Swift run")
             runtime.lost(self)
-            return .settled
-        case .superseded, .quotaReached, .unavailable, .moved, .limitExceeded(.stateByteCount, _, _),
-            .limitExceeded(.runningCount, _, _):
-            return .again
-        case .positionConflict, .limitExceeded, .invalid, .alreadyExists, .alreadyEnded, .unknownTimer, .timerNotDue:
-            if proposeHeldEnd() { return .settled }
+        case .conflict, .fullHistory, .refused:
+            if proposeHeldEnd() { break }
             let call =
                 command?.callTitle ?? (isRunning ? "a call" : "the result of the run, or the input of the next one")
-            switch refusal {
-            case .positionConflict: stallInsteadOfEnd(Stall(cause: .nonDeterminism, rest: ": \(refusal)"))
-            case .limitExceeded(.position, _, _), .limitExceeded(.historyByteCount, _, _):
+            let refusal = outcome.reason
+            switch outcome.kind {
+            case .conflict: stallInsteadOfEnd(Stall(cause: .nonDeterminism, rest: ": \(refusal)"))
+            case .fullHistory:
                 stallInsteadOfEnd(Stall(cause: .fullHistory, rest: ", and cannot take \(call): \(refusal)"))
             default: stallInsteadOfEnd(Stall(cause: .refusedCall, rest: ": \(call): \(refusal)"))
             }
-            return .settled
         }
+        return .settled
     }
 }
 

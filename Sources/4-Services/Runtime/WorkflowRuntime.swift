@@ -3,14 +3,6 @@ import RaftoralMessages
 import RaftoralModel
 import Synchronization
 
-/// What became of a proposal.
-public enum ProposalOutcome: Equatable, Sendable {
-    /// Applied to this node's machine, with what it came to.
-    case applied(CommandResult)
-    /// Not proposed, or its fate is unknown. It may be proposed again.
-    case failed(CommandError)
-}
-
 /// Why a run does not advance on its owner, although it has not stalled.
 package struct RunTrouble {
     /// Empty: the trouble belongs to no step.
@@ -334,7 +326,7 @@ public final class WorkflowRuntime {
             run: id, epoch: run.epoch, status: .cancelled, result: nil,
             failure: run.cancelReason.isEmpty ? "" : bounded(run.cancelReason), next: nil, isFinal: false)
         submit(.end(end)) { [weak self] outcome in
-            if case .applied(.ended) = outcome { return }
+            if outcome.kind == .applied { return }
             guard let self, !isStopped else { return }
             endRetries[id] = clock.schedule(after: proposalBackoff(failures: .max)) { [weak self] in
                 self?.endRetries[id] = nil

@@ -38,14 +38,7 @@ final class RunOwnership {
             stepExecutor: environment.stepExecutor, clock: environment.workflowClock ?? node.clock,
             random: SeededRandom(seed: node.random.next()), limits: node.limits.workflow
         ) { command, completion in
-            group.propose(command) { result in
-                switch result {
-                case .success(let answer): completion(.applied(answer))
-                // It would be too large the next time, too: the run must not try indefinitely.
-                case .failure(.tooLarge(let reason)): completion(.applied(.refused(.invalid(reason))))
-                case .failure(let failure): completion(.failed(failure))
-                }
-            }
+            group.propose(command) { completion(ProposalOutcome($0)) }
         }
         func log(_ message: StaticString) -> (RunID, String) -> Void {
             { run, reason in machine.run(run).map { node.log(.warning, message, of: $0, ["reason": "\(reason)"]) } }

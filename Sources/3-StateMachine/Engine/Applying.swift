@@ -82,7 +82,7 @@ extension ExecutionMachine {
         case .variableDelete(let delete): try variables.apply(delete, in: self)
         case .settings(let settings): try apply(settings, context)
         case .start, .checkpoint, .timerStart, .timerFire, .signalWait, .delegation, .updateVerdict, .end, .ownerChange,
-            .stall, .execution:
+            .stall, .emittedBatch, .execution:
             nil
         }
     }

@@ -81,7 +81,7 @@ extension RunExecution {
                 end.failure = try stored(failureOfRun: end.failure)
                 return .end(end)
             case .start, .timerStart, .timerFire, .signalWait, .ownerChange, .stall, .variablePut,
-                .variableCompareAndSwap, .variableDelete, .settings, .execution:
+                .variableCompareAndSwap, .variableDelete, .settings, .execution, .emittedBatch:
                 return command
             }
         } catch {

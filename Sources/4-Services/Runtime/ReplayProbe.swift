@@ -160,7 +160,7 @@ extension Command {
         case .end(let end): end.run
         case .stall(let stall): stall.run
         case .start, .timerFire, .ownerChange, .variablePut, .variableCompareAndSwap, .variableDelete, .settings,
-            .execution, .updateVerdict:
+            .execution, .updateVerdict, .emittedBatch:
             nil
         }
     }

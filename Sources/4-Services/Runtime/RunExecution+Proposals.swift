@@ -106,7 +106,7 @@ extension Command {
         case .signalWait(let wait): wait.position
         case .delegation(let delegation): delegation.withdraws ? nil : delegation.position
         case .start, .timerFire, .end, .ownerChange, .stall, .variablePut, .variableCompareAndSwap, .variableDelete,
-            .settings, .execution, .updateVerdict:
+            .settings, .execution, .updateVerdict, .emittedBatch:
             nil
         }
     }

@@ -44,6 +44,7 @@ package struct CommandSummary {
         case .timerFire(let command): concerns(command.run.index)
         case .stall(let command): concerns(command.run.index)
         case .updateVerdict(let command): concerns(command.run.index)
+        case .emittedBatch(let command): concerns(command.run.index)
         case .signalWait(let command): concerns(command.run.index)
         case .delegation(let command): concerns(command.run.index)
         case .variablePut(let request): target = request.key

@@ -110,7 +110,7 @@ extension Command {
         case .checkpoint: true
         case .variablePut(let put): !put.key.hasNUL && !put.requestID.hasNUL
         case .start, .timerStart, .timerFire, .signalWait, .delegation, .updateVerdict, .end, .ownerChange, .stall,
-            .variableCompareAndSwap, .variableDelete, .settings, .execution:
+            .emittedBatch, .variableCompareAndSwap, .variableDelete, .settings, .execution:
             false
         }
     }

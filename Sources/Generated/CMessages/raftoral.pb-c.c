@@ -2854,6 +2854,51 @@ void   raftoral__workflow_checkpoint__free_unpacked
   assert(message->base.descriptor == &raftoral__workflow_checkpoint__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__emitted_batch__init
+                     (Raftoral__EmittedBatch         *message)
+{
+  static const Raftoral__EmittedBatch init_value = RAFTORAL__EMITTED_BATCH__INIT;
+  *message = init_value;
+}
+size_t raftoral__emitted_batch__get_packed_size
+                     (const Raftoral__EmittedBatch *message)
+{
+  assert(message->base.descriptor == &raftoral__emitted_batch__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__emitted_batch__pack
+                     (const Raftoral__EmittedBatch *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__emitted_batch__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__emitted_batch__pack_to_buffer
+                     (const Raftoral__EmittedBatch *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__emitted_batch__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__EmittedBatch *
+       raftoral__emitted_batch__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__EmittedBatch *)
+     protobuf_c_message_unpack (&raftoral__emitted_batch__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__emitted_batch__free_unpacked
+                     (Raftoral__EmittedBatch *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__emitted_batch__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__call_marks__init
                      (Raftoral__CallMarks         *message)
 {
@@ -11695,7 +11740,7 @@ const ProtobufCMessageDescriptor raftoral__member_contact__descriptor =
   (ProtobufCMessageInit) raftoral__member_contact__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_command__field_descriptors[15] =
+static const ProtobufCFieldDescriptor raftoral__workflow_command__field_descriptors[16] =
 {
   {
     "start",
@@ -11877,10 +11922,23 @@ static const ProtobufCFieldDescriptor raftoral__workflow_command__field_descript
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "emitted_batch",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__WorkflowCommand, command_case),
+    offsetof(Raftoral__WorkflowCommand, emitted_batch),
+    &raftoral__emitted_batch__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_command__field_indices_by_name[] = {
   2,   /* field[2] = checkpoint */
   13,   /* field[13] = delegation */
+  15,   /* field[15] = emitted_batch */
   1,   /* field[1] = end */
   11,   /* field[11] = execution */
   3,   /* field[3] = owner_change */
@@ -11895,10 +11953,11 @@ static const unsigned raftoral__workflow_command__field_indices_by_name[] = {
   8,   /* field[8] = variable_delete */
   6,   /* field[6] = variable_put */
 };
-static const ProtobufCIntRange raftoral__workflow_command__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__workflow_command__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 15 }
+  { 30, 15 },
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_command__descriptor =
 {
@@ -11908,10 +11967,10 @@ const ProtobufCMessageDescriptor raftoral__workflow_command__descriptor =
   "Raftoral__WorkflowCommand",
   "raftoral",
   sizeof(Raftoral__WorkflowCommand),
-  15,
+  16,
   raftoral__workflow_command__field_descriptors,
   raftoral__workflow_command__field_indices_by_name,
-  1,  raftoral__workflow_command__number_ranges,
+  2,  raftoral__workflow_command__number_ranges,
   (ProtobufCMessageInit) raftoral__workflow_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -12447,7 +12506,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__search_attribute
   (ProtobufCMessageInit) raftoral__workflow_checkpoint__search_attributes_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[16] =
+static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[18] =
 {
   {
     "workflow_id",
@@ -12641,6 +12700,30 @@ static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "stream_serial",
+    830,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowCheckpoint, stream_serial),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stream_batch_count",
+    831,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowCheckpoint, stream_batch_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_checkpoint__field_indices_by_name[] = {
   14,   /* field[14] = announcement */
@@ -12656,15 +12739,18 @@ static const unsigned raftoral__workflow_checkpoint__field_indices_by_name[] = {
   5,   /* field[5] = position */
   3,   /* field[3] = run_id */
   15,   /* field[15] = search_attributes */
+  17,   /* field[17] = stream_batch_count */
+  16,   /* field[16] = stream_serial */
   12,   /* field[12] = undone_key */
   2,   /* field[2] = value */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__workflow_checkpoint__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__workflow_checkpoint__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 540, 10 },
-  { 0, 16 }
+  { 830, 16 },
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
 {
@@ -12674,11 +12760,153 @@ const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
   "Raftoral__WorkflowCheckpoint",
   "raftoral",
   sizeof(Raftoral__WorkflowCheckpoint),
-  16,
+  18,
   raftoral__workflow_checkpoint__field_descriptors,
   raftoral__workflow_checkpoint__field_indices_by_name,
-  2,  raftoral__workflow_checkpoint__number_ranges,
+  3,  raftoral__workflow_checkpoint__number_ranges,
   (ProtobufCMessageInit) raftoral__workflow_checkpoint__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__emitted_batch__field_descriptors[9] =
+{
+  {
+    "run_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__EmittedBatch, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "epoch",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__EmittedBatch, epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "position",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__EmittedBatch, position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__EmittedBatch, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "call",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__EmittedBatch, call),
+    &raftoral__call_marks__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempt",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__EmittedBatch, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "serial",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__EmittedBatch, serial),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "sequence",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__EmittedBatch, sequence),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "values",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__EmittedBatch, values),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__emitted_batch__field_indices_by_name[] = {
+  5,   /* field[5] = attempt */
+  4,   /* field[4] = call */
+  1,   /* field[1] = epoch */
+  3,   /* field[3] = key */
+  2,   /* field[2] = position */
+  0,   /* field[0] = run_id */
+  7,   /* field[7] = sequence */
+  6,   /* field[6] = serial */
+  8,   /* field[8] = values */
+};
+static const ProtobufCIntRange raftoral__emitted_batch__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 9 }
+};
+const ProtobufCMessageDescriptor raftoral__emitted_batch__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.EmittedBatch",
+  "EmittedBatch",
+  "Raftoral__EmittedBatch",
+  "raftoral",
+  sizeof(Raftoral__EmittedBatch),
+  9,
+  raftoral__emitted_batch__field_descriptors,
+  raftoral__emitted_batch__field_indices_by_name,
+  1,  raftoral__emitted_batch__number_ranges,
+  (ProtobufCMessageInit) raftoral__emitted_batch__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__call_marks__field_descriptors[4] =

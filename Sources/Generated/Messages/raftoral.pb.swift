@@ -2757,6 +2757,8 @@ public indirect enum Command: WireMessage {
     case delegation(Command.Delegation)
     /// From protocol level 10 on.
     case updateVerdict(Command.UpdateVerdict)
+    /// From protocol level 11 on.
+    case emittedBatch(Command.EmittedBatch)
 }
 
 extension Command: ProtobufMessage {
@@ -2789,6 +2791,7 @@ extension Command: ProtobufMessage {
         case 13: self = .signalWait(try FieldReader.present(raw.pointee.signal_wait, "raftoral.WorkflowCommand.signal_wait"))
         case 14: self = .delegation(try FieldReader.present(raw.pointee.delegation, "raftoral.WorkflowCommand.delegation"))
         case 15: self = .updateVerdict(try FieldReader.present(raw.pointee.update_verdict, "raftoral.WorkflowCommand.update_verdict"))
+        case 30: self = .emittedBatch(try FieldReader.present(raw.pointee.emitted_batch, "raftoral.WorkflowCommand.emitted_batch"))
         default: throw FieldReader.noKnownAlternative("raftoral.WorkflowCommand")
         }
     }
@@ -2796,6 +2799,7 @@ extension Command: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .emittedBatch(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(30, since: mark) }
         case .updateVerdict(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) }
         case .delegation(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) }
         case .signalWait(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) }
@@ -3059,8 +3063,13 @@ extension Command {
         public var announcement: UInt32
         /// JSON: a side effect sets these, and null removes one. From protocol level 10 on.
         public var searchAttributes: [String: Payload]
+        /// What the last attempt of a step has emitted; 0: nothing. From protocol level 11 on.
+        /// as in EmittedBatch.
+        public var streamSerial: UInt64
+        /// Also those that were refused.
+        public var streamBatchCount: UInt32
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0, exhaustion: StepExhaustion? = nil, isFinal: Bool = false, undoneKey: String = "", call: CallMarks? = nil, announcement: UInt32 = 0, searchAttributes: [String: Payload] = [:]) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0, exhaustion: StepExhaustion? = nil, isFinal: Bool = false, undoneKey: String = "", call: CallMarks? = nil, announcement: UInt32 = 0, searchAttributes: [String: Payload] = [:], streamSerial: UInt64 = 0, streamBatchCount: UInt32 = 0) {
             self.run = run
             self.epoch = epoch
             self.position = position
@@ -3076,6 +3085,8 @@ extension Command {
             self.call = call
             self.announcement = announcement
             self.searchAttributes = searchAttributes
+            self.streamSerial = streamSerial
+            self.streamBatchCount = streamBatchCount
         }
     }
 }
@@ -3100,11 +3111,15 @@ extension Command.Checkpoint: ProtobufMapped {
             undoneKey: try FieldReader.text(raw.pointee.undone_key, "raftoral.WorkflowCheckpoint.undone_key"),
             call: try FieldReader.message(raw.pointee.call),
             announcement: raw.pointee.announcement,
-            searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.WorkflowCheckpoint.search_attributes"), try FieldReader.messageOrBlank(entry.pointee.value)) })
+            searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.WorkflowCheckpoint.search_attributes"), try FieldReader.messageOrBlank(entry.pointee.value)) },
+            streamSerial: raw.pointee.stream_serial,
+            streamBatchCount: raw.pointee.stream_batch_count)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.streamBatchCount != 0 { writer.varint(831, UInt64(truncatingIfNeeded: self.streamBatchCount)) }
+        if self.streamSerial != 0 { writer.varint(830, UInt64(truncatingIfNeeded: self.streamSerial)) }
         if !self.searchAttributes.isEmpty { for (key, element) in FieldWriter.descending(self.searchAttributes) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if !key.isEmpty { writer.text(1, key) }; writer.header(545, since: entry) } }
         if self.announcement != 0 { writer.varint(544, UInt64(truncatingIfNeeded: self.announcement)) }
         if let value = self.call { do { let mark = writer.count; value.write(to: &writer); writer.header(543, since: mark) } }
@@ -3120,6 +3135,68 @@ extension Command.Checkpoint: ProtobufMapped {
         writer.run(4, self.run)
         if let value = self.value { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if !self.key.isEmpty { writer.text(2, self.key) }
+    }
+}
+
+extension Command {
+    /// Values that an attempt of a Swift step has emitted. The history gets them as the signal `raftoral/stream`.
+    public struct EmittedBatch: Equatable, Sendable {
+        public var run: RunID
+        public var epoch: Epoch
+        public var position: UInt32
+        /// The name of the step.
+        public var key: String
+        public var call: Optional<CallMarks>
+        public var attempt: UInt32
+        /// From 1: each attempt has a higher one than those before it in this epoch.
+        public var serial: UInt64
+        /// From 1 in each attempt.
+        public var sequence: UInt32
+        /// A JSON array, or what a codec has made of it. Absent: the stream is truncated.
+        public var values: Optional<Payload>
+
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", call: CallMarks? = nil, attempt: UInt32 = 0, serial: UInt64 = 0, sequence: UInt32 = 0, values: Payload? = nil) {
+            self.run = run
+            self.epoch = epoch
+            self.position = position
+            self.key = key
+            self.call = call
+            self.attempt = attempt
+            self.serial = serial
+            self.sequence = sequence
+            self.values = values
+        }
+    }
+}
+
+extension Command.EmittedBatch: ProtobufMapped {
+    public typealias Raw = Raftoral__EmittedBatch
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__emitted_batch__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            run: try FieldReader.run(raw.pointee.run_id, "raftoral.EmittedBatch.run_id"),
+            epoch: try FieldReader.identifier(raw.pointee.epoch, "raftoral.EmittedBatch.epoch"),
+            position: raw.pointee.position,
+            key: try FieldReader.text(raw.pointee.key, "raftoral.EmittedBatch.key"),
+            call: try FieldReader.message(raw.pointee.call),
+            attempt: raw.pointee.attempt,
+            serial: raw.pointee.serial,
+            sequence: raw.pointee.sequence,
+            values: try FieldReader.message(raw.pointee.values))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.values { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if self.sequence != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.sequence)) }
+        if self.serial != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.serial)) }
+        if self.attempt != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.attempt)) }
+        if let value = self.call { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.key.isEmpty { writer.text(4, self.key) }
+        if self.position != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.position)) }
+        if self.epoch.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
+        writer.run(1, self.run)
     }
 }
 

@@ -55,6 +55,7 @@ enum Target {
         case .timerStart(let timer): self = .own(timer.run.index)
         case .timerFire(let timer): self = .own(timer.run.index)
         case .updateVerdict(let verdict): self = .own(verdict.run.index)
+        case .emittedBatch(let batch): self = .own(batch.run.index)
         case .signalWait(let wait): self = .own(wait.run.index)
         case .delegation(let delegation): self = .own(delegation.run.index)
         case .end(let end): self = .own(end.run.index)
@@ -127,7 +128,7 @@ extension ExecutionMachine {
         case .delegation(let child) where !child.workflowID.isEmpty:
             [.newest(run.state.namespace, UTF8Key(child.workflowID))]
         case .start, .checkpoint, .timerStart, .timerFire, .signalWait, .delegation, .updateVerdict, .ownerChange,
-            .stall, .variablePut, .variableCompareAndSwap, .variableDelete, .settings, .execution:
+            .stall, .emittedBatch, .variablePut, .variableCompareAndSwap, .variableDelete, .settings, .execution:
             []
         }
     }

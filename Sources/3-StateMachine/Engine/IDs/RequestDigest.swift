@@ -54,6 +54,11 @@ struct RequestDigest {
         if encoding.hasPrefix("json/") { return JSONHash.value(of: data) }
         var hash = StableHash()
         hash.add(encoding)
+        // Each upload of a value has another name.
+        if encoding == SDKName.referenceEncoding, let checksum = JSONReader(data).member("sha256") {
+            hash.add(checksum)
+            return hash.mixed
+        }
         for byte in data { hash.add(UInt64(byte)) }
         return hash.mixed
     }

@@ -13,7 +13,7 @@ package enum StreamBatch {
     /// Streams may fill a history up to this part of its limits, so that the run itself can finish.
     static let streamPercentMax: Int64 = 75
     /// A batch without values says that its stream is truncated. It may go further.
-    private static let noticePercent: Int64 = 90
+    static let noticePercent: Int64 = 90
 
     static func isOne(_ payloads: [UInt8]) -> Bool {
         // The label is short, and other heartbeats are not worth decoding.

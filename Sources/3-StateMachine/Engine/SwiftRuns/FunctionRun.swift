@@ -17,6 +17,7 @@ package struct SwiftPart: RunPart {
         var owner: RunOwner?
         /// The effects for the runtimes since the last `didChange`.
         var effects: [Effect] = []
+        var streams = SwiftStreams()
     }
 
     func didFetch() { run.swiftMemory.owner = activeOwner }
@@ -74,6 +75,7 @@ package struct SwiftPart: RunPart {
             begun.stalled = asked.stalled
             begun.isDue = run.state.firstTaskMilliseconds == 0
             run.function = begun
+            run.swiftMemory.streams = SwiftStreams()
         case .markerRecordedEventAttributes, .timerStartedEventAttributes, .activityTaskScheduledEventAttributes,
             .startChildWorkflowExecutionInitiatedEventAttributes,
             .signalExternalWorkflowExecutionInitiatedEventAttributes,
@@ -95,6 +97,9 @@ package struct SwiftPart: RunPart {
             let id = unsent.workflowExecution?.workflowID ?? ""
             complete(
                 HistoryEvent.position(of: unsent.control), nil, "no other workflow has the id '\(id)'", index, time)
+        case .workflowExecutionSignaledEventAttributes(let signal)
+        where asked.followsContract && signal.signalName == StreamBatch.name:
+            run.swiftMemory.streams.follow(signal.input, at: index)
         case .workflowExecutionSignaledEventAttributes(let signal):
             let value = Payload(list: signal.input) ?? .null
             let position = run.function?.receive(signal.signalName, value, index: index, timeMilliseconds: time)

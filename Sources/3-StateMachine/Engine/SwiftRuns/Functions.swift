@@ -42,7 +42,13 @@ struct SwiftCommands {
                 if let result = try pause(record, after: exhaustion, in: run, function, &change) { return result }
                 record.hasUsedUpAttempts = true
             }
-            return try self.record(record, in: run, function, &change) == nil ? .recorded : .alreadyRecorded
+            let known = try self.record(record, in: run, function, &change) {
+                $0.swift.endStream(of: checkpoint, $1)
+            }
+            return known == nil ? .recorded : .alreadyRecorded
+        case .emittedBatch(let batch):
+            let (run, function) = try owned(batch.run, batch.epoch)
+            return try add(batch, to: run, function, &change)
         case .timerStart(let timer):
             let (run, function) = try owned(timer.run, timer.epoch)
             let duration = Temporal.Duration(milliseconds: Int64(clamping: timer.durationMilliseconds)).milliseconds
@@ -150,15 +156,20 @@ struct SwiftCommands {
     }
 
     /// Adds the record. Returns the earlier one instead if its position has one of the same kind and key.
+    /// - Parameter prepare: adds the events that precede it.
     private func record(
-        _ record: HistoryEvent, in run: Execution, _ function: WorkflowRun, _ change: inout Change
+        _ record: HistoryEvent, in run: Execution, _ function: WorkflowRun, _ change: inout Change,
+        prepare: (Execution, borrowing Change) -> Void = { _, _ in }
     ) throws(CommandRejection) -> HistoryEvent? {
         if let known = try function.known(record) {
             reached("a Swift run records a position twice")
             return known
         }
         try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))
-        engine.update(run, &change) { $0.swift.add(record, $1) }
+        engine.update(run, &change) { run, change in
+            prepare(run, change)
+            run.swift.add(record, change)
+        }
         return nil
     }
 

@@ -41,6 +41,7 @@ extension Temporal.SearchAttributes {
 extension SwiftPart {
     /// A repair keeps this checkpoint of the former run, although it comes after the point.
     func keep(_ checkpoint: EventAttributes, at eventID: Int64, of base: Execution, _ change: borrowing Change) {
+        if let step = base.history.event(eventID)?.checkpoint { truncateStream(ofKept: step, of: base, change) }
         run.append(checkpoint, change)
         guard run.isSwiftWorkflow, eventID < base.history.count,
             case .upsertWorkflowSearchAttributesEventAttributes(let event)? = base.history[eventID + 1]

@@ -1,3 +1,4 @@
+import RaftoralModel
 import RaftoralTemporalMessages
 
 // Search attributes that follow from the state of a run. They are not stored, so no other run inherits them.
@@ -27,13 +28,13 @@ extension Execution {
 
 extension Temporal.Payload {
     /// The value of a search attribute.
-    package init(text: String, type: String) { self.init(json: Self.quoted(text), type: type) }
+    package init(text: String, type: String) { self.init(json: text.jsonString, type: type) }
 
     /// The first ones, as far as they fit into the value of a search attribute.
     init(keywords: [String]) {
         var json = [UInt8(ascii: "[")]
         for keyword in keywords {
-            let element = (json.count > 1 ? [UInt8(ascii: ",")] : []) + Self.quoted(keyword)
+            let element = (json.count > 1 ? [UInt8(ascii: ",")] : []) + keyword.jsonString
             guard json.count + element.count < Temporal.SearchAttributes.valueByteCountMax else { break }
             json += element
         }
@@ -42,15 +43,5 @@ extension Temporal.Payload {
 
     init(json: [UInt8], type: String) {
         self.init(metadata: ["encoding": Array("json/plain".utf8), "type": Array(type.utf8)], data: json)
-    }
-
-    /// RFC 8259 7.
-    private static func quoted(_ text: String) -> [UInt8] {
-        let escaped = text.utf8.flatMap { byte -> [UInt8] in
-            if byte < 0x20 { return Array("\\u00\(byte < 16 ? "0" : "")\(String(byte, radix: 16))".utf8) }
-            return "\"\\".utf8.contains(byte) ? [UInt8(ascii: "\\"), byte] : [byte]
-        }
-        let quote = [UInt8(ascii: "\"")]
-        return quote + escaped + quote
     }
 }

@@ -80,6 +80,7 @@ typedef struct Raftoral__WorkflowEnd Raftoral__WorkflowEnd;
 typedef struct Raftoral__NextRun Raftoral__NextRun;
 typedef struct Raftoral__WorkflowCheckpoint Raftoral__WorkflowCheckpoint;
 typedef struct Raftoral__WorkflowCheckpoint__SearchAttributesEntry Raftoral__WorkflowCheckpoint__SearchAttributesEntry;
+typedef struct Raftoral__EmittedBatch Raftoral__EmittedBatch;
 typedef struct Raftoral__CallMarks Raftoral__CallMarks;
 typedef struct Raftoral__StepExhaustion Raftoral__StepExhaustion;
 typedef struct Raftoral__OwnerChange Raftoral__OwnerChange;
@@ -1560,7 +1561,8 @@ typedef enum {
   RAFTORAL__WORKFLOW_COMMAND__COMMAND_EXECUTION = 12,
   RAFTORAL__WORKFLOW_COMMAND__COMMAND_SIGNAL_WAIT = 13,
   RAFTORAL__WORKFLOW_COMMAND__COMMAND_DELEGATION = 14,
-  RAFTORAL__WORKFLOW_COMMAND__COMMAND_UPDATE_VERDICT = 15
+  RAFTORAL__WORKFLOW_COMMAND__COMMAND_UPDATE_VERDICT = 15,
+  RAFTORAL__WORKFLOW_COMMAND__COMMAND_EMITTED_BATCH = 30
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__WORKFLOW_COMMAND__COMMAND__CASE)
 } Raftoral__WorkflowCommand__CommandCase;
 
@@ -1599,6 +1601,10 @@ struct  Raftoral__WorkflowCommand
      * from protocol level 10 on
      */
     Raftoral__UpdateVerdict *update_verdict;
+    /*
+     * from protocol level 11 on
+     */
+    Raftoral__EmittedBatch *emitted_batch;
   };
 };
 #define RAFTORAL__WORKFLOW_COMMAND__INIT \
@@ -1785,10 +1791,54 @@ struct  Raftoral__WorkflowCheckpoint
    */
   size_t n_search_attributes;
   Raftoral__WorkflowCheckpoint__SearchAttributesEntry **search_attributes;
+  /*
+   * What the last attempt of a step has emitted; 0: nothing. From protocol level 11 on.
+   */
+  /*
+   * as in EmittedBatch
+   */
+  uint64_t stream_serial;
+  /*
+   * also those that were refused
+   */
+  uint32_t stream_batch_count;
 };
 #define RAFTORAL__WORKFLOW_CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_checkpoint__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, NULL, 0, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, NULL, 0, 0,NULL, 0, 0 }
+
+
+/*
+ * Values that an attempt of a Swift step has emitted. The history gets them as the signal `raftoral/stream`.
+ */
+struct  Raftoral__EmittedBatch
+{
+  ProtobufCMessage base;
+  char *run_id;
+  uint64_t epoch;
+  uint32_t position;
+  /*
+   * the name of the step
+   */
+  char *key;
+  Raftoral__CallMarks *call;
+  uint32_t attempt;
+  /*
+   * from 1: each attempt has a higher one than those before it in this epoch
+   */
+  uint64_t serial;
+  /*
+   * from 1 in each attempt
+   */
+  uint32_t sequence;
+  /*
+   * a JSON array, or what a codec has made of it. Absent: the stream is truncated
+   */
+  Raftoral__Payload *values;
+};
+#define RAFTORAL__EMITTED_BATCH__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__emitted_batch__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, NULL }
 
 
 /*
@@ -5360,6 +5410,25 @@ Raftoral__WorkflowCheckpoint *
 void   raftoral__workflow_checkpoint__free_unpacked
                      (Raftoral__WorkflowCheckpoint *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__EmittedBatch methods */
+void   raftoral__emitted_batch__init
+                     (Raftoral__EmittedBatch         *message);
+size_t raftoral__emitted_batch__get_packed_size
+                     (const Raftoral__EmittedBatch   *message);
+size_t raftoral__emitted_batch__pack
+                     (const Raftoral__EmittedBatch   *message,
+                      uint8_t             *out);
+size_t raftoral__emitted_batch__pack_to_buffer
+                     (const Raftoral__EmittedBatch   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__EmittedBatch *
+       raftoral__emitted_batch__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__emitted_batch__free_unpacked
+                     (Raftoral__EmittedBatch *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__CallMarks methods */
 void   raftoral__call_marks__init
                      (Raftoral__CallMarks         *message);
@@ -7513,6 +7582,9 @@ typedef void (*Raftoral__WorkflowCheckpoint__SearchAttributesEntry_Closure)
 typedef void (*Raftoral__WorkflowCheckpoint_Closure)
                  (const Raftoral__WorkflowCheckpoint *message,
                   void *closure_data);
+typedef void (*Raftoral__EmittedBatch_Closure)
+                 (const Raftoral__EmittedBatch *message,
+                  void *closure_data);
 typedef void (*Raftoral__CallMarks_Closure)
                  (const Raftoral__CallMarks *message,
                   void *closure_data);
@@ -8524,6 +8596,7 @@ extern const ProtobufCMessageDescriptor raftoral__workflow_end__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__next_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__search_attributes_entry__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__emitted_batch__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__call_marks__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__step_exhaustion__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__owner_change__descriptor;

@@ -39,8 +39,9 @@ case ${1:-} in
     peers) ## each product with its own SDKs: Restate, DBOS, Temporal on PostgreSQL; ROWS="go python failover"
         install_peers
         measure throughput.compare "${rows[@]}" ;;
-    functions) ## durable functions beside DBOS and a release; SDK=0.6.0, FORMER=PROGRAM, ROWS=python, FLAGS="--cases ten --nodes 1"
+    functions) ## durable functions beside DBOS and a release; SDK=0.6.0, FORMER=PROGRAM, ROWS=swift, FLAGS="--cases ten --nodes 1"
         install_peers
+        [[ ${ROWS:-swift} != *swift* ]] || make build PRODUCT=function-steps
         scripts/packaging/build-typescript.sh
         measure throughput.function_rates ${SDK:+--release "$SDK"} "${former[@]}" "${rows[@]}" ;;
     objects) ## writes of objects beside a function, and 1,000,000 idle keys; SDK=0.6.0, FORMER=PROGRAM, ROWS="python idle", SCALE=0.1

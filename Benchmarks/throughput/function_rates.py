@@ -1,5 +1,5 @@
 """`make bench NAME=functions`: durable functions beside DBOS, and beside the SDKs and the server of a release.
-The systems take turns. Exits with 1 if a result is wrong."""
+The row `swift` has a Swift worker beside the TypeScript SDK. The systems take turns. Exits with 1 if a result is wrong."""
 
 import argparse
 import dataclasses
@@ -19,7 +19,7 @@ from throughput.sdk_workers import SOURCES, python_worker
 from throughput.workflow_servers import Running, raftoral
 from throughput.workflows import DBOS, OURS, TIMES, Figures, Systems, alternate, number, report, run_rows
 
-RELEASED = "release"
+RELEASED, TYPESCRIPT = "release", "TypeScript"
 # The interpreter and our program.
 LANGUAGES = {
     "python": (["env", f"PYTHONPATH={ROOT / 'SDKs/Python'}", sys.executable], "function_steps.py"),
@@ -60,6 +60,9 @@ def variants_of(arguments: argparse.Namespace, language: str, case: str, package
     if case == "temporal":
         programs = {OURS: server} | ({RELEASED: arguments.former} if arguments.former else {})
         return {name: (python_worker("tuned"), program) for name, program in programs.items()}
+    if language == "swift":
+        typescript = variants_of(arguments, "typescript", case, packages)[OURS]
+        return {"Swift": ([PROGRAMS / "function-steps"], server), TYPESCRIPT: typescript}
     interpreter, source = LANGUAGES[language]
     words: list[object] = [SOURCES / source, "builtin"]
     variants: Variants = {OURS: (["env", "-u", STEP_CALLS, *interpreter, *words], server)}
@@ -84,11 +87,11 @@ def best_for_dbos(worker: ResidentWorker, running: Running, work: Work, seconds:
 def report_case(rounds: dict[str, list[Figures]], work: Work) -> None:
     columns = {**TIMES, "worker": "worker CPU ms each"}
     if work.at_once > 1:
-        report(rounds, {"rate": "runs/s", **columns}, RELEASED, DBOS)
+        report(rounds, {"rate": "runs/s", **columns}, RELEASED, DBOS, TYPESCRIPT)
     else:
-        report(rounds, columns, RELEASED, DBOS)
+        report(rounds, columns, RELEASED, DBOS, TYPESCRIPT)
         print()
-        report(rounds, {"cpu": TIMES["cpu"]}, RELEASED, DBOS)
+        report(rounds, {"cpu": TIMES["cpu"]}, RELEASED, DBOS, TYPESCRIPT)
     sys.stdout.flush()
 
 
@@ -120,7 +123,7 @@ def compare_case(arguments: argparse.Namespace, case: str, variants: Variants, p
 
 def compare(arguments: argparse.Namespace, language: str, folder: pathlib.Path) -> None:
     packages = folder / "released"
-    if arguments.release:
+    if arguments.release and language in LANGUAGES:
         unpack_release(arguments.release, language, packages)
     for case in arguments.cases or CASES:
         if case in ("temporal", *VALUE_CASES) and language != "python":
@@ -153,7 +156,7 @@ def begin_comparison(parser: argparse.ArgumentParser, title: str) -> argparse.Na
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    add_rows(parser, LANGUAGES)
+    add_rows(parser, [*LANGUAGES, "swift"])
     parser.add_argument("--cases", nargs="+", choices=CASES, help="Benchmarks/README.md describes them (default: all)")
     parser.add_argument("--step-calls", nargs="+", choices=("separate", "task"), help=f"add these values of {STEP_CALLS}")
     parser.add_argument("--no-dbos", action="store_true", help="leave DBOS out")

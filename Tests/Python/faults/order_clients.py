@@ -1,5 +1,6 @@
-"""The clients of Tests/OrderService."""
+"""The clients of Tests/OrderService, and the audit of its ledger."""
 
+import collections
 import json
 import random
 import threading
@@ -75,3 +76,32 @@ class Shop:
                 self.tell("SignalWorkflow", pb.SignalWorkflowRequest(
                     workflow_id=name, name="approval", value=json_payload(json.dumps(answer)), request_id="a"))
         return self.ask("GetWorkflowResult", pb.GetWorkflowResultRequest(workflow_id=name), timeout=120)
+
+
+def kinds_of(numbers):
+    """The kind of each order, by its name."""
+    return {f"order-{number}": list(KINDS)[number % len(KINDS)] for number in numbers}
+
+
+def audit(ledger, kinds, results, receipts=lambda _: {0}):
+    """Each order is charged once, and refunded exactly when it has not completed. Requests with one key count once.
+
+    `receipts` gives the numbers of receipts that a completed order may have.
+    """
+    acts = collections.defaultdict(lambda: collections.defaultdict(set))
+    for line in ledger.read_text().splitlines():
+        verb, order, key = line.split(" ")
+        acts[order][verb].add(key)
+    for name, kind in kinds.items():
+        result, seen = results[name], {verb: len(keys) for verb, keys in acts[name].items()}
+        assert result.status == KINDS[kind][2], (name, kind, result)
+        reminded = {"remind": 1} if kind in ("approved late", "forgotten") else {}
+        parcels = [len(acts[f"{name}/{item}"]["ship"]) for item in ("tea", "pot")]
+        assert parcels == [int(result.status == pb.COMPLETED)] * 2, (name, kind, parcels)
+        if result.status == pb.COMPLETED:
+            assert seen.pop("receipt", 0) in receipts(name) and seen == {"charge": 1, **reminded}, (name, kind, acts[name])
+            assert json.loads(result.result.data) == ["parcel with tea", "parcel with pot"]
+        elif kind == "too expensive":
+            assert seen == {} and json.loads(result.result.data) == {"cardDeclined": {}}
+        else:
+            assert seen == {"charge": 1, "refund": 1, **reminded}, (name, kind, seen)

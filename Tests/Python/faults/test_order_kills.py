@@ -4,16 +4,12 @@ when it does not come to its end.
 `make stress NAME=kills-orders` does 10,000 orders and 100 kills.
 """
 
-import collections
-import json
 import random
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import raftoral_pb2 as pb
-
-from faults.order_clients import KINDS, Shop
+from faults.order_clients import Shop, audit, kinds_of
 from support import run_options
 
 ORDERS = run_options.size(200, full=10_000)
@@ -46,7 +42,7 @@ def test_orders_are_charged_once(services, tmp_path, capfd):
 
     killer = threading.Thread(target=kill_nodes, args=(services, nodes, random.Random(1), report))
     killer.start()
-    kinds = {f"order-{number}": list(KINDS)[number % len(KINDS)] for number in range(ORDERS)}
+    kinds = kinds_of(range(ORDERS))
 
     def one(name):
         # As many orders between any two kills.
@@ -62,19 +58,4 @@ def test_orders_are_charged_once(services, tmp_path, capfd):
     finally:
         killer.join()
 
-    acts = collections.defaultdict(lambda: collections.defaultdict(set))
-    for line in (tmp_path / "world").read_text().splitlines():
-        verb, order, key = line.split(" ")
-        acts[order][verb].add(key)
-    for name, kind in kinds.items():
-        result, seen = results[name], {verb: len(keys) for verb, keys in acts[name].items()}
-        assert result.status == KINDS[kind][2], (name, kind, result)
-        reminded = {"remind": 1} if kind in ("approved late", "forgotten") else {}
-        if result.status == pb.COMPLETED:
-            assert seen == {"charge": 1, **reminded}, (name, kind, seen)
-            assert json.loads(result.result.data) == ["parcel with tea", "parcel with pot"]
-            assert [len(acts[f"{name}/{item}"]["ship"]) for item in ("tea", "pot")] == [1, 1]
-        elif kind == "too expensive":
-            assert seen == {} and json.loads(result.result.data) == {"cardDeclined": {}}
-        else:
-            assert seen == {"charge": 1, "refund": 1, **reminded}, (name, kind, seen)
+    audit(tmp_path / "world", kinds, results)

@@ -1,0 +1,143 @@
+"""The order service as three Swift workers of three plain nodes. Workers are killed, frozen and deployed, leaders are killed, and an
+input traps. The ledger stays right, and only the trapping run stalls.
+
+`make stress NAME=swift-workers` does 10,000 orders and 40 faults.
+"""
+
+import collections
+import concurrent.futures
+import random
+import signal
+import threading
+import time
+
+import pytest
+import raftoral_pb2 as pb
+
+from faults.order_clients import Shop, audit, kinds_of
+from support import run_options
+from support.nodes import Program, json_payload, leader_and_followers, wait_for
+
+pytestmark = pytest.mark.long
+ORDERS = run_options.size(150, full=10_000)
+FAULTS = run_options.size(5, full=40)
+# A run is executed alone after two losses, and the third one stalls it.
+TRAP_COUNT = 3
+
+
+class Fleet:
+    """Three workers. As a process manager does, it starts each one again that ends."""
+
+    def __init__(self, services, nodes):
+        self.services, self.addresses = services, ",".join(node.address for node in nodes)
+        self.release, self.exit_codes, self.is_over = 1, [], threading.Event()
+        self.workers = [self.start() for _ in range(3)]
+        self.manager = threading.Thread(target=self.manage)
+        self.manager.start()
+
+    def start(self):
+        # The backtrace of Swift takes seconds.
+        command = ["env", "SWIFT_BACKTRACE=enable=no", self.services.program, "--worker", self.addresses, "--release", str(self.release)]
+        self.services.started.append(worker := Program(command, self.services.directory))
+        return worker
+
+    def manage(self):
+        while not self.is_over.wait(0.05):
+            for place, worker in enumerate(self.workers):
+                if not worker.is_running:
+                    self.exit_codes.append(worker.wait())
+                    self.workers[place] = self.start()
+
+    def await_all(self):
+        wait_for("all workers serve", lambda: all(one.is_running and "serving" in one.out.text for one in self.workers))
+
+    def replace(self, worker, how):
+        """Returns its exit code."""
+        worker.send(how)
+        code = worker.wait()
+        self.await_all()
+        return code
+
+    def close(self):
+        self.is_over.set()
+        self.manager.join()
+        for worker in self.services.started:
+            print(worker.err.text[-2000:])
+
+
+class Faults:
+    """Each begins while a batch of orders is under way, and gets a function that waits for the end of that batch."""
+
+    def __init__(self, processes, shop, fleet):
+        self.processes, self.shop, self.fleet = processes, shop, fleet
+        self.chance, self.poisons = random.Random(run_options.seed(1)), []
+
+    def kill_a_worker(self, _):
+        self.fleet.replace(self.chance.choice(self.fleet.workers), signal.SIGKILL)
+
+    def freeze_a_worker(self, finish):
+        """It thaws when others have finished its runs."""
+        (worker := self.chance.choice(self.fleet.workers)).send(signal.SIGSTOP)
+        finish()
+        worker.send(signal.SIGCONT)
+
+    def kill_the_leader(self, _):
+        nodes = self.shop.nodes
+        leader, _ = leader_and_followers(nodes)
+        leader.process.kill()
+        leader.wait()
+        time.sleep(self.chance.uniform(0, 1))
+        nodes[nodes.index(leader)] = self.processes.node(port=leader.port).wait_until_running()
+
+    def kill_the_leader_and_a_worker(self, finish):
+        self.kill_a_worker(finish)
+        self.kill_the_leader(finish)
+
+    def trap(self, _):
+        self.poisons.append(name := f"poison-{len(self.poisons)}")
+        kind = json_payload(self.chance.choice(['"trap"', '"step"', '"detached"']))
+        self.shop.ask("StartWorkflow", pb.StartWorkflowRequest(workflow_id=name, workflow_type="Mistake", input=kind, request_id=name))
+        wait_for("its stall", lambda: self.shop.ask("DescribeWorkflow", pb.DescribeWorkflowRequest(workflow_id=name)).summary.stalled)
+
+    def deploy(self, _):
+        self.fleet.release = 2
+        for worker in list(self.fleet.workers):
+            assert self.fleet.replace(worker, signal.SIGTERM) == 0
+
+    def plan(self):
+        first = [self.kill_a_worker, self.trap, self.freeze_a_worker, self.deploy, self.kill_the_leader]
+        further = [*first, self.kill_a_worker, self.kill_the_leader_and_a_worker]
+        return [*first, *(self.chance.choice(further) for _ in range(FAULTS - len(first)))]
+
+
+def test_only_the_trapping_run_stalls_and_the_ledger_is_right(processes, services, tmp_path):
+    nodes = processes.cluster(3)
+    (ledger := tmp_path / "world").touch()
+    shop, fleet = Shop(nodes, ledger.open()), Fleet(services, nodes)
+    faults, pool = Faults(processes, shop, fleet), concurrent.futures.ThreadPoolExecutor(60)
+    kinds, results, receipts = {}, {}, {}
+    try:
+        for number, fault in enumerate(faults.plan()):
+            fleet.await_all()
+            began, release = time.monotonic(), fleet.release
+            kinds |= (batch := kinds_of(range(len(kinds), ORDERS * (number + 1) // FAULTS)))
+            orders = {name: pool.submit(shop.order, name, kind) for name, kind in batch.items()}
+
+            def finish(orders=orders):
+                results.update((name, order.result()) for name, order in orders.items())
+
+            concurrent.futures.wait(orders.values(), return_when=concurrent.futures.FIRST_COMPLETED)
+            fault(finish)
+            finish()
+            receipts |= dict.fromkeys(batch, frozenset([release - 1, fleet.release - 1]))
+            if fault in (faults.deploy, faults.kill_the_leader):
+                requests = collections.Counter(line for line in ledger.read_text().splitlines() if line.split()[1].split("/")[0] in batch)
+                assert set(requests.values()) == {1}, f"{fault.__name__} has repeated a step"
+            print(f"{fault.__name__}: {len(results)} of {ORDERS} orders have ended, these in {time.monotonic() - began:.1f} s", flush=True)
+    finally:
+        pool.shutdown(wait=False, cancel_futures=True)
+        fleet.close()
+    audit(ledger, kinds, results, receipts.get)
+    running = shop.ask("ListWorkflows", pb.ListWorkflowsRequest(status=pb.RUNNING)).workflows
+    assert {run.workflow_id: bool(run.stalled) for run in running} == dict.fromkeys(faults.poisons, True)
+    assert len([code for code in fleet.exit_codes if code not in (0, -signal.SIGKILL)]) == TRAP_COUNT * len(faults.poisons)

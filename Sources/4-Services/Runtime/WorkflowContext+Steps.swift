@@ -80,7 +80,8 @@ extension WorkflowContext {
     ) async throws -> Output {
         let (target, isBound) = (executor ?? bodyExecutor, bind != nil || !undoneKey.isEmpty)
         let record = try await record(of: call, bind: bind, undoneKey: undoneKey) { execution, claim in
-            try await execution.attempts(of: claim, retry, isBound: isBound) { token in
+            let body = execution.wrapped(body, of: call.name)
+            return try await execution.attempts(of: claim, retry, isBound: isBound) { token in
                 guard let timeout else {
                     return try await self.execution.value.performTraced(body, token, of: call.name, on: target)
                 }

@@ -134,6 +134,19 @@ public class WorkflowContext: @unchecked Sendable {
         }
     }
 
+    /// A random UUID, drawn once. A run that draws several gives each call the id of what it is for. Not for secrets.
+    @concurrent
+    public func uuid(id: (any CustomStringConvertible & Sendable)? = nil) async throws -> UUID {
+        try await computed(Call(.sideEffect, "uuid", id: id?.description, isUnique: true)) { [execution] in
+            let runtime = execution.value.runtime
+            var bytes = unsafeBitCast((runtime.randomNumber(), runtime.randomNumber()), to: uuid_t.self)
+            // Version 4, variant 1.
+            bytes.6 = bytes.6 & 0x0F | 0x40
+            bytes.8 = bytes.8 & 0x3F | 0x80
+            return UUID(uuid: bytes)
+        }
+    }
+
     /// True while the code repeats what it did in an earlier execution. False in the bodies of steps, which are not repeated.
     public var isReplaying: Bool { ownExecution?.calls.isReplaying ?? false }
 }

@@ -22,6 +22,11 @@ public struct WorkflowRegistry: Sendable {
     /// Transforms all values that the workflows receive and record. Nil: they are stored as JSON.
     public var codec: (any PayloadCodec)?
 
+    /// Wraps each attempt of a step. The first is the outermost.
+    public var middleware: [any StepMiddleware] = []
+    /// In a test: what runs in place of the steps of these names.
+    package var replacements: [String: StepReplacement] = [:]
+
     /// Takes the lines of `WorkflowContext.log`.
     private(set) var logger = RaftoralLogger.silent
 

@@ -119,6 +119,10 @@ public final class WorkflowRuntime {
 
     var codec: (any PayloadCodec)? { registry.codec }
 
+    func wrappers(ofStep name: String) -> ([any StepMiddleware], StepReplacement?) {
+        (registry.middleware, registry.replacements[name])
+    }
+
     package func probeReplays(onMistake: @escaping (_ workflowID: String, _ reason: String) -> Void) {
         let probe = ReplayProbe(registry, onMistake: onMistake)
         self.probe = probe

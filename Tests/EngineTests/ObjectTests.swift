@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngineMessages
+import RaftoralModel
 import RaftoralTemporalMessages
 import XCTest
 
@@ -49,7 +50,7 @@ final class ObjectTests: XCTestCase {
         bench.run(b).state.objectCall?.readVersion = "older"
         bench.work(b)
         let result = bench.complete(
-            bench.take(c), .write(String(repeating: "x", count: ObjectState.objectStateByteCountMax)), .done)
+            bench.take(c), .write(String(repeating: "x", count: ObjectID.objectStateByteCountMax)), .done)
         guard case .refused(.notFound) = result else { return XCTFail("the worker hears \(result)") }
         XCTAssertEqual([failureType(of: b), failureType(of: c)], ["Conflict", "BadState"])
         XCTAssertEqual(bench.log(), ["a"])

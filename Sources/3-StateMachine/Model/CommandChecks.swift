@@ -37,6 +37,7 @@ extension WorkflowLimits {
         // The code of a stalled run does not match its history, so its result means nothing.
         if !run.stalled.isEmpty, end.status == .completed || end.status == .failed { throw .runStalled(run.id) }
         try require(payload: end.result)
+        try require(payload: end.state)
         try require(failure: end.failure)
     }
 
@@ -50,7 +51,9 @@ extension WorkflowLimits {
     package func check(
         _ record: HistoryEvent, of run: WorkflowRun, stateByteCount: Int
     ) throws(CommandRejection) {
-        try require(identifier: record.key, "key of the checkpoint")
+        if record.kind != .child && record.kind != .childStart || !run.allowsLongID(record.key) {
+            try require(identifier: record.key, "key of the checkpoint")
+        }
         try require(.identifierByteCount, record.call.id.utf8.count, max: max(256, identifierByteCountMax))
         try require(payload: record.value)
         try require(failure: record.failure)

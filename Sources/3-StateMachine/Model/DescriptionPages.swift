@@ -41,14 +41,17 @@ extension DescribeWorkflowResponse {
             return nil
         }
         let byteCountMax = min(Int(request.pageByteCount), Self.descriptionPageByteCountMax)
-        var byteCount = isFirst ? input?.byteCount ?? 0 : 0
+        var byteCount = isFirst ? (input?.byteCount ?? 0) + (objects?.byteCount ?? 0) : 0
         func fits(_ added: Int) -> Bool {
             defer { byteCount += added }
             return byteCount == 0 || byteCount + added <= byteCountMax
         }
         var page = self
         page.checkpoints = []
-        if !isFirst { page.input = nil }
+        if !isFirst {
+            page.input = nil
+            page.objects = nil
+        }
         var next = start
         var isCut = false
         for checkpoint in checkpoints.filter({ Bookmark($0) >= start }).ordered(by: { Bookmark($0) < Bookmark($1) }) {
@@ -73,7 +76,7 @@ extension DescribeWorkflowResponse {
         var request = asked
         request.pageByteCount = UInt32(descriptionPageByteCountMax)
         var page = try await call(request)
-        let input = page.input
+        let (input, objects) = (page.input, page.objects)
         var checkpoints = page.checkpoints
         // Another run may begin under the workflow id meanwhile.
         request.workflowID = page.summary.workflowID
@@ -85,6 +88,7 @@ extension DescribeWorkflowResponse {
         }
         let newest = Dictionary(checkpoints.map { ($0.position, $0) }, uniquingKeysWith: { _, later in later })
         page.input = input
+        page.objects = objects
         page.checkpoints = newest.values.ordered { $0.position < $1.position }
         return page
     }

@@ -161,6 +161,8 @@ public final class WorkflowRun {
     package var followsContract = false
     /// No owner up to this one has executed the run.
     package var unexecutedEpoch: Epoch = 0
+    /// Its state changes only before the run is due, or with a new epoch. Its salt changes with the first call that the run records.
+    package var objects = RunObjects()
     /// By position.
     package var openSteps: [UInt32: OpenStep] = [:]
     /// Empty unless a repair or a reset has made the run.

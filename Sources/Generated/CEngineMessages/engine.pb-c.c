@@ -18561,7 +18561,7 @@ const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor 
   (ProtobufCMessageInit) raftoral__engine__attached_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[17] =
+static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[19] =
 {
   {
     "version",
@@ -18767,8 +18767,33 @@ static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "call_salt",
+    830,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FunctionState, call_salt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "salted_keys",
+    831,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FunctionState, salted_keys),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__function_state__field_indices_by_name[] = {
+  17,   /* field[17] = call_salt */
   3,   /* field[3] = epoch */
   16,   /* field[16] = follows_contract */
   11,   /* field[11] = has_final_failure */
@@ -18781,20 +18806,22 @@ static const unsigned raftoral__engine__function_state__field_indices_by_name[] 
   7,   /* field[7] = parked_event_count */
   15,   /* field[15] = resume_request_id */
   14,   /* field[14] = resumed_epoch */
+  18,   /* field[18] = salted_keys */
   4,   /* field[4] = stalled */
   6,   /* field[6] = timeout_reason */
   5,   /* field[5] = trace */
   13,   /* field[13] = unexecuted_epoch */
   0,   /* field[0] = version */
 };
-static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[5 + 1] =
+static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[6 + 1] =
 {
   { 1, 0 },
   { 130, 8 },
   { 400, 9 },
   { 540, 10 },
   { 800, 16 },
-  { 0, 17 }
+  { 830, 17 },
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
 {
@@ -18804,10 +18831,10 @@ const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
   "Raftoral__Engine__FunctionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__FunctionState),
-  17,
+  19,
   raftoral__engine__function_state__field_descriptors,
   raftoral__engine__function_state__field_indices_by_name,
-  5,  raftoral__engine__function_state__number_ranges,
+  6,  raftoral__engine__function_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__function_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

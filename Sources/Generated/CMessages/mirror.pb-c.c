@@ -696,7 +696,7 @@ const ProtobufCMessageDescriptor raftoral__run_delta__descriptor =
   (ProtobufCMessageInit) raftoral__run_delta__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__run_beginning__field_descriptors[13] =
+static const ProtobufCFieldDescriptor raftoral__run_beginning__field_descriptors[14] =
 {
   {
     "workflow_id",
@@ -854,6 +854,18 @@ static const ProtobufCFieldDescriptor raftoral__run_beginning__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "objects",
+    830,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunBeginning, objects),
+    &raftoral__run_objects__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__run_beginning__field_indices_by_name[] = {
   11,   /* field[11] = follows_contract */
@@ -861,6 +873,7 @@ static const unsigned raftoral__run_beginning__field_indices_by_name[] = {
   3,   /* field[3] = input */
   12,   /* field[12] = key_origins */
   10,   /* field[10] = names_calls */
+  13,   /* field[13] = objects */
   4,   /* field[4] = request_id */
   7,   /* field[7] = started_milliseconds */
   5,   /* field[5] = traceparent */
@@ -870,10 +883,11 @@ static const unsigned raftoral__run_beginning__field_indices_by_name[] = {
   0,   /* field[0] = workflow_id */
   1,   /* field[1] = workflow_type */
 };
-static const ProtobufCIntRange raftoral__run_beginning__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__run_beginning__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 13 }
+  { 830, 13 },
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor raftoral__run_beginning__descriptor =
 {
@@ -883,10 +897,10 @@ const ProtobufCMessageDescriptor raftoral__run_beginning__descriptor =
   "Raftoral__RunBeginning",
   "raftoral",
   sizeof(Raftoral__RunBeginning),
-  13,
+  14,
   raftoral__run_beginning__field_descriptors,
   raftoral__run_beginning__field_indices_by_name,
-  1,  raftoral__run_beginning__number_ranges,
+  2,  raftoral__run_beginning__number_ranges,
   (ProtobufCMessageInit) raftoral__run_beginning__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -2758,6 +2758,51 @@ void   raftoral__workflow_end__free_unpacked
   assert(message->base.descriptor == &raftoral__workflow_end__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__run_objects__init
+                     (Raftoral__RunObjects         *message)
+{
+  static const Raftoral__RunObjects init_value = RAFTORAL__RUN_OBJECTS__INIT;
+  *message = init_value;
+}
+size_t raftoral__run_objects__get_packed_size
+                     (const Raftoral__RunObjects *message)
+{
+  assert(message->base.descriptor == &raftoral__run_objects__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__run_objects__pack
+                     (const Raftoral__RunObjects *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__run_objects__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__run_objects__pack_to_buffer
+                     (const Raftoral__RunObjects *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__run_objects__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RunObjects *
+       raftoral__run_objects__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RunObjects *)
+     protobuf_c_message_unpack (&raftoral__run_objects__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__run_objects__free_unpacked
+                     (Raftoral__RunObjects *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__run_objects__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__next_run__init
                      (Raftoral__NextRun         *message)
 {
@@ -12248,7 +12293,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor =
   (ProtobufCMessageInit) raftoral__workflow_start__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_end__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__workflow_end__field_descriptors[10] =
 {
   {
     "workflow_id",
@@ -12346,22 +12391,49 @@ static const ProtobufCFieldDescriptor raftoral__workflow_end__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "state",
+    830,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowEnd, state),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "clears_state",
+    831,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowEnd, clears_state),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_end__field_indices_by_name[] = {
+  9,   /* field[9] = clears_state */
   2,   /* field[2] = epoch */
   5,   /* field[5] = failure */
   7,   /* field[7] = is_final */
   6,   /* field[6] = next */
   4,   /* field[4] = result */
   1,   /* field[1] = run_id */
+  8,   /* field[8] = state */
   3,   /* field[3] = status */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__workflow_end__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__workflow_end__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 540, 7 },
-  { 0, 8 }
+  { 830, 8 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_end__descriptor =
 {
@@ -12371,14 +12443,130 @@ const ProtobufCMessageDescriptor raftoral__workflow_end__descriptor =
   "Raftoral__WorkflowEnd",
   "raftoral",
   sizeof(Raftoral__WorkflowEnd),
-  8,
+  10,
   raftoral__workflow_end__field_descriptors,
   raftoral__workflow_end__field_indices_by_name,
-  2,  raftoral__workflow_end__number_ranges,
+  3,  raftoral__workflow_end__number_ranges,
   (ProtobufCMessageInit) raftoral__workflow_end__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__next_run__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__run_objects__field_descriptors[7] =
+{
+  {
+    "keys",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunObjects, keys),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "origin",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunObjects, origin),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "held",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunObjects, held),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "salt",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunObjects, salt),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_key",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunObjects, has_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "arguments",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__RunObjects, n_arguments),
+    offsetof(Raftoral__RunObjects, arguments),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunObjects, state),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__run_objects__field_indices_by_name[] = {
+  5,   /* field[5] = arguments */
+  4,   /* field[4] = has_key */
+  2,   /* field[2] = held */
+  0,   /* field[0] = keys */
+  1,   /* field[1] = origin */
+  3,   /* field[3] = salt */
+  6,   /* field[6] = state */
+};
+static const ProtobufCIntRange raftoral__run_objects__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__run_objects__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RunObjects",
+  "RunObjects",
+  "Raftoral__RunObjects",
+  "raftoral",
+  sizeof(Raftoral__RunObjects),
+  7,
+  raftoral__run_objects__field_descriptors,
+  raftoral__run_objects__field_indices_by_name,
+  1,  raftoral__run_objects__number_ranges,
+  (ProtobufCMessageInit) raftoral__run_objects__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__next_run__field_descriptors[5] =
 {
   {
     "workflow_type",
@@ -12428,17 +12616,31 @@ static const ProtobufCFieldDescriptor raftoral__next_run__field_descriptors[4] =
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "header",
+    830,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NextRun, header),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__next_run__field_indices_by_name[] = {
+  4,   /* field[4] = header */
   2,   /* field[2] = input */
   3,   /* field[3] = unread_positions */
   1,   /* field[1] = version */
   0,   /* field[0] = workflow_type */
 };
-static const ProtobufCIntRange raftoral__next_run__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__next_run__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 830, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__next_run__descriptor =
 {
@@ -12448,10 +12650,10 @@ const ProtobufCMessageDescriptor raftoral__next_run__descriptor =
   "Raftoral__NextRun",
   "raftoral",
   sizeof(Raftoral__NextRun),
-  4,
+  5,
   raftoral__next_run__field_descriptors,
   raftoral__next_run__field_indices_by_name,
-  1,  raftoral__next_run__number_ranges,
+  2,  raftoral__next_run__number_ranges,
   (ProtobufCMessageInit) raftoral__next_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -13594,7 +13796,7 @@ const ProtobufCMessageDescriptor raftoral__update_verdict__descriptor =
   (ProtobufCMessageInit) raftoral__update_verdict__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[23] =
+static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[26] =
 {
   {
     "run_id",
@@ -13872,14 +14074,52 @@ static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[23
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "header",
+    830,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Delegation, header),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "arguments",
+    831,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Delegation, n_arguments),
+    offsetof(Raftoral__Delegation, arguments),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "salt",
+    832,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Delegation, salt),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__delegation__field_indices_by_name[] = {
+  24,   /* field[24] = arguments */
   10,   /* field[10] = attempt_count_max */
   9,   /* field[9] = attempt_milliseconds */
   12,   /* field[12] = backoff_factor */
   13,   /* field[13] = backoff_milliseconds_max */
   20,   /* field[20] = call */
   1,   /* field[1] = epoch */
+  23,   /* field[23] = header */
   15,   /* field[15] = heartbeat_milliseconds */
   11,   /* field[11] = initial_backoff_milliseconds */
   8,   /* field[8] = input */
@@ -13891,6 +14131,7 @@ static const unsigned raftoral__delegation__field_indices_by_name[] = {
   16,   /* field[16] = parent_end */
   2,   /* field[2] = position */
   0,   /* field[0] = run_id */
+  25,   /* field[25] = salt */
   7,   /* field[7] = task_queue */
   14,   /* field[14] = total_milliseconds */
   5,   /* field[5] = type */
@@ -13898,14 +14139,15 @@ static const unsigned raftoral__delegation__field_indices_by_name[] = {
   18,   /* field[18] = withdraws */
   4,   /* field[4] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__delegation__number_ranges[5 + 1] =
+static const ProtobufCIntRange raftoral__delegation__number_ranges[6 + 1] =
 {
   { 1, 0 },
   { 420, 18 },
   { 540, 19 },
   { 543, 20 },
   { 800, 22 },
-  { 0, 23 }
+  { 830, 23 },
+  { 0, 26 }
 };
 const ProtobufCMessageDescriptor raftoral__delegation__descriptor =
 {
@@ -13915,10 +14157,10 @@ const ProtobufCMessageDescriptor raftoral__delegation__descriptor =
   "Raftoral__Delegation",
   "raftoral",
   sizeof(Raftoral__Delegation),
-  23,
+  26,
   raftoral__delegation__field_descriptors,
   raftoral__delegation__field_indices_by_name,
-  5,  raftoral__delegation__number_ranges,
+  6,  raftoral__delegation__number_ranges,
   (ProtobufCMessageInit) raftoral__delegation__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -15304,7 +15546,7 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__search_at
   (ProtobufCMessageInit) raftoral__describe_workflow_response__search_attributes_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[19] =
+static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[20] =
 {
   {
     "summary",
@@ -15534,6 +15776,18 @@ static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "objects",
+    830,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeWorkflowResponse, objects),
+    &raftoral__run_objects__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__describe_workflow_response__field_indices_by_name[] = {
   7,   /* field[7] = cancel_log_index */
@@ -15549,6 +15803,7 @@ static const unsigned raftoral__describe_workflow_response__field_indices_by_nam
   15,   /* field[15] = names_calls */
   13,   /* field[13] = next_idempotency_key */
   11,   /* field[11] = next_page_token */
+  19,   /* field[19] = objects */
   16,   /* field[16] = open_steps */
   2,   /* field[2] = result */
   10,   /* field[10] = search_attributes */
@@ -15556,14 +15811,15 @@ static const unsigned raftoral__describe_workflow_response__field_indices_by_nam
   5,   /* field[5] = traceparent */
   6,   /* field[6] = tracestate */
 };
-static const ProtobufCIntRange raftoral__describe_workflow_response__number_ranges[5 + 1] =
+static const ProtobufCIntRange raftoral__describe_workflow_response__number_ranges[6 + 1] =
 {
   { 1, 0 },
   { 130, 12 },
   { 200, 14 },
   { 540, 15 },
   { 800, 18 },
-  { 0, 19 }
+  { 830, 19 },
+  { 0, 20 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descriptor =
 {
@@ -15573,10 +15829,10 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descripto
   "Raftoral__DescribeWorkflowResponse",
   "raftoral",
   sizeof(Raftoral__DescribeWorkflowResponse),
-  19,
+  20,
   raftoral__describe_workflow_response__field_descriptors,
   raftoral__describe_workflow_response__field_indices_by_name,
-  5,  raftoral__describe_workflow_response__number_ranges,
+  6,  raftoral__describe_workflow_response__number_ranges,
   (ProtobufCMessageInit) raftoral__describe_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

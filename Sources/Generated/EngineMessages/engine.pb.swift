@@ -6586,8 +6586,13 @@ public struct FunctionState: ComparedByEncoding {
     public var resumeRequestID: String
     /// It began at protocol level 11 or later. `RunFormat` says what that changes.
     public var followsContract: Bool
+    /// From protocol level 11 on.
+    /// `Payloads` with `RunObjects.salt`.
+    public var callSalt: [UInt8]
+    /// The keys of the run that has made that salt. It counts only for runs with the same.
+    public var saltedKeys: String
 
-    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0, hasUniqueKeys: Bool = false, keyOrigins: [Origin] = [], hasUsedUpAttempts: Bool = false, hasFinalFailure: Bool = false, namesCalls: Bool = false, unexecutedEpoch: Epoch = 0, resumedEpoch: Epoch = 0, resumeRequestID: String = "", followsContract: Bool = false) {
+    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0, hasUniqueKeys: Bool = false, keyOrigins: [Origin] = [], hasUsedUpAttempts: Bool = false, hasFinalFailure: Bool = false, namesCalls: Bool = false, unexecutedEpoch: Epoch = 0, resumedEpoch: Epoch = 0, resumeRequestID: String = "", followsContract: Bool = false, callSalt: [UInt8] = [], saltedKeys: String = "") {
         self.version = version
         self.owner = owner
         self.ownerIncarnation = ownerIncarnation
@@ -6605,6 +6610,8 @@ public struct FunctionState: ComparedByEncoding {
         self.resumedEpoch = resumedEpoch
         self.resumeRequestID = resumeRequestID
         self.followsContract = followsContract
+        self.callSalt = callSalt
+        self.saltedKeys = saltedKeys
     }
 }
 
@@ -6639,11 +6646,15 @@ extension FunctionState: ProtobufMessage {
             unexecutedEpoch: try FieldReader.identifier(raw.pointee.unexecuted_epoch, "raftoral.engine.FunctionState.unexecuted_epoch"),
             resumedEpoch: try FieldReader.identifier(raw.pointee.resumed_epoch, "raftoral.engine.FunctionState.resumed_epoch"),
             resumeRequestID: try FieldReader.text(raw.pointee.resume_request_id, "raftoral.engine.FunctionState.resume_request_id"),
-            followsContract: raw.pointee.follows_contract != 0)
+            followsContract: raw.pointee.follows_contract != 0,
+            callSalt: FieldReader.bytes(raw.pointee.call_salt),
+            saltedKeys: try FieldReader.text(raw.pointee.salted_keys, "raftoral.engine.FunctionState.salted_keys"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.saltedKeys.isEmpty { writer.text(831, self.saltedKeys) }
+        if !self.callSalt.isEmpty { writer.bytes(830, self.callSalt) }
         if self.followsContract { writer.varint(800, self.followsContract ? 1 : 0) }
         if !self.resumeRequestID.isEmpty { writer.text(545, self.resumeRequestID) }
         if self.resumedEpoch.rawValue != 0 { writer.varint(544, UInt64(truncatingIfNeeded: self.resumedEpoch.rawValue)) }

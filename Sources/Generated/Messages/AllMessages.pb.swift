@@ -186,6 +186,7 @@ package enum AllMessages {
         DiscoveryResponse.self,
         MemberContact.self,
         Command.self,
+        RunObjects.self,
         NextRun.self,
         CallMarks.self,
         StepExhaustion.self,

@@ -156,8 +156,10 @@ public struct RunBeginning: WireMessage {
     public var namesCalls: Bool
     public var followsContract: Bool
     public var keyOrigins: [MirroredOrigin]
+    /// When a call gets its state, the whole run comes again.
+    public var objects: Optional<RunObjects>
 
-    public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload, requestID: String = "", trace: TraceContext? = nil, startedMilliseconds: Int64 = 0, uuid: String = "", hasUniqueKeys: Bool = false, namesCalls: Bool = false, followsContract: Bool = false, keyOrigins: [MirroredOrigin] = []) {
+    public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload, requestID: String = "", trace: TraceContext? = nil, startedMilliseconds: Int64 = 0, uuid: String = "", hasUniqueKeys: Bool = false, namesCalls: Bool = false, followsContract: Bool = false, keyOrigins: [MirroredOrigin] = [], objects: RunObjects? = nil) {
         self.workflowID = workflowID
         self.type = type
         self.version = version
@@ -170,6 +172,7 @@ public struct RunBeginning: WireMessage {
         self.namesCalls = namesCalls
         self.followsContract = followsContract
         self.keyOrigins = keyOrigins
+        self.objects = objects
     }
 }
 
@@ -199,11 +202,13 @@ extension RunBeginning: ProtobufMessage {
             hasUniqueKeys: raw.pointee.has_unique_keys != 0,
             namesCalls: raw.pointee.names_calls != 0,
             followsContract: raw.pointee.follows_contract != 0,
-            keyOrigins: try FieldReader.list(raw.pointee.n_key_origins, raw.pointee.key_origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RunBeginning.key_origins") })
+            keyOrigins: try FieldReader.list(raw.pointee.n_key_origins, raw.pointee.key_origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RunBeginning.key_origins") },
+            objects: try FieldReader.message(raw.pointee.objects))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.objects { do { let mark = writer.count; value.write(to: &writer); writer.header(830, since: mark) } }
         for element in self.keyOrigins.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(13, since: mark) } }
         if self.followsContract { writer.varint(12, self.followsContract ? 1 : 0) }
         if self.namesCalls { writer.varint(11, self.namesCalls ? 1 : 0) }

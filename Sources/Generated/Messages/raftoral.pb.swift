@@ -2950,8 +2950,11 @@ extension Command {
         public var next: Optional<NextRun>
         /// With FAILED: the code has said that a retry would not help. From protocol level 10 on.
         public var isFinal: Bool
+        /// With COMPLETED, for the call of an object. With neither, the state stays. From protocol level 11 on.
+        public var state: Optional<Payload>
+        public var clearsState: Bool
 
-        public init(run: RunID, epoch: Epoch = 0, status: WorkflowStatus, result: Payload? = nil, failure: String = "", next: NextRun? = nil, isFinal: Bool = false) {
+        public init(run: RunID, epoch: Epoch = 0, status: WorkflowStatus, result: Payload? = nil, failure: String = "", next: NextRun? = nil, isFinal: Bool = false, state: Payload? = nil, clearsState: Bool = false) {
             self.run = run
             self.epoch = epoch
             self.status = status
@@ -2959,6 +2962,8 @@ extension Command {
             self.failure = failure
             self.next = next
             self.isFinal = isFinal
+            self.state = state
+            self.clearsState = clearsState
         }
     }
 }
@@ -2975,11 +2980,15 @@ extension Command.End: ProtobufMapped {
             result: try FieldReader.message(raw.pointee.result),
             failure: try FieldReader.text(raw.pointee.failure, "raftoral.WorkflowEnd.failure"),
             next: try FieldReader.message(raw.pointee.next),
-            isFinal: raw.pointee.is_final != 0)
+            isFinal: raw.pointee.is_final != 0,
+            state: try FieldReader.message(raw.pointee.state),
+            clearsState: raw.pointee.clears_state != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.clearsState { writer.varint(831, self.clearsState ? 1 : 0) }
+        if let value = self.state { do { let mark = writer.count; value.write(to: &writer); writer.header(830, since: mark) } }
         if self.isFinal { writer.varint(540, self.isFinal ? 1 : 0) }
         if let value = self.next { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
         if !self.failure.isEmpty { writer.text(6, self.failure) }
@@ -2990,6 +2999,70 @@ extension Command.End: ProtobufMapped {
     }
 }
 
+/// What a Swift run needs to be the call of an object, and to call objects.
+public struct RunObjects: WireMessage {
+    /// The ids of its calls and the keys of its children derive from this. Empty: from `origin`.
+    public var keys: String
+    /// The run that has begun its history.
+    public var origin: String
+    /// JSON: the objects whose keys its waiting ancestors hold. Empty: none.
+    public var held: String
+    /// Hides the arguments of its calls. Absent until a run with these keys has made a call.
+    public var salt: Optional<Payload>
+    /// It is a call, and has got its key. Its input is the name of the method.
+    public var hasKey: Bool
+    /// Of the method.
+    public var arguments: [Payload]
+    /// As it came with the key, or with a correction. Absent: the key has none.
+    public var state: Optional<Payload>
+
+    public init(keys: String = "", origin: String = "", held: String = "", salt: Payload? = nil, hasKey: Bool = false, arguments: [Payload] = [], state: Payload? = nil) {
+        self.keys = keys
+        self.origin = origin
+        self.held = held
+        self.salt = salt
+        self.hasKey = hasKey
+        self.arguments = arguments
+        self.state = state
+    }
+}
+
+extension RunObjects: ProtobufMessage {
+    public typealias Raw = Raftoral__RunObjects
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__run_objects__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RunObjects" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__run_objects__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            keys: try FieldReader.text(raw.pointee.keys, "raftoral.RunObjects.keys"),
+            origin: try FieldReader.text(raw.pointee.origin, "raftoral.RunObjects.origin"),
+            held: try FieldReader.text(raw.pointee.held, "raftoral.RunObjects.held"),
+            salt: try FieldReader.message(raw.pointee.salt),
+            hasKey: raw.pointee.has_key != 0,
+            arguments: try FieldReader.list(raw.pointee.n_arguments, raw.pointee.arguments) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RunObjects.arguments") },
+            state: try FieldReader.message(raw.pointee.state))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.state { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        for element in self.arguments.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
+        if self.hasKey { writer.varint(5, self.hasKey ? 1 : 0) }
+        if let value = self.salt { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.held.isEmpty { writer.text(3, self.held) }
+        if !self.origin.isEmpty { writer.text(2, self.origin) }
+        if !self.keys.isEmpty { writer.text(1, self.keys) }
+    }
+}
+
 /// The run that continues a Swift workflow.
 public struct NextRun: WireMessage {
     public var type: String
@@ -2997,12 +3070,15 @@ public struct NextRun: WireMessage {
     public var input: Optional<Payload>
     /// Waits for signals and updates whose values the code has not received.
     public var unreadPositions: [UInt32]
+    /// A `temporal.api.common.v1.Header`. From protocol level 11 on.
+    public var header: [UInt8]
 
-    public init(type: String = "", version: UInt32 = 0, input: Payload? = nil, unreadPositions: [UInt32] = []) {
+    public init(type: String = "", version: UInt32 = 0, input: Payload? = nil, unreadPositions: [UInt32] = [], header: [UInt8] = []) {
         self.type = type
         self.version = version
         self.input = input
         self.unreadPositions = unreadPositions
+        self.header = header
     }
 }
 
@@ -3024,11 +3100,13 @@ extension NextRun: ProtobufMessage {
             type: try FieldReader.text(raw.pointee.workflow_type, "raftoral.NextRun.workflow_type"),
             version: raw.pointee.version,
             input: try FieldReader.message(raw.pointee.input),
-            unreadPositions: FieldReader.numbers(raw.pointee.n_unread_positions, raw.pointee.unread_positions))
+            unreadPositions: FieldReader.numbers(raw.pointee.n_unread_positions, raw.pointee.unread_positions),
+            header: FieldReader.bytes(raw.pointee.header))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.header.isEmpty { writer.bytes(830, self.header) }
         if !self.unreadPositions.isEmpty { let mark = writer.count; for element in self.unreadPositions.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(4, since: mark) }
         if let value = self.input { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if self.version != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.version)) }
@@ -3573,8 +3651,15 @@ extension Command {
         public var options: Optional<RunOptions>
         /// Asks the run of `workflow_id` to cancel, and begins nothing. From protocol level 11 on.
         public var isCancellation: Bool
+        /// Of a child. From protocol level 11 on.
+        /// a `temporal.api.common.v1.Header`.
+        public var header: [UInt8]
+        /// Of the call of an object, whose `input` is the name of the method.
+        public var arguments: [Payload]
+        /// Of such a call: becomes `RunObjects.salt`, unless the run has one.
+        public var salt: Optional<Payload>
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", workflowID: String = "", type: String = "", version: UInt32 = 0, taskQueue: String = "", input: Payload? = nil, attemptMilliseconds: UInt64 = 0, attemptCountMax: UInt32 = 0, initialBackoffMilliseconds: UInt64 = 0, backoffFactor: Double = 0, backoffMillisecondsMax: UInt64 = 0, totalMilliseconds: UInt64 = 0, heartbeatMilliseconds: UInt64 = 0, parentEnd: ParentEnd = .unspecified, isSignal: Bool = false, withdraws: Bool = false, onMaxAttempts: String = "", call: CallMarks? = nil, options: RunOptions? = nil, isCancellation: Bool = false) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", workflowID: String = "", type: String = "", version: UInt32 = 0, taskQueue: String = "", input: Payload? = nil, attemptMilliseconds: UInt64 = 0, attemptCountMax: UInt32 = 0, initialBackoffMilliseconds: UInt64 = 0, backoffFactor: Double = 0, backoffMillisecondsMax: UInt64 = 0, totalMilliseconds: UInt64 = 0, heartbeatMilliseconds: UInt64 = 0, parentEnd: ParentEnd = .unspecified, isSignal: Bool = false, withdraws: Bool = false, onMaxAttempts: String = "", call: CallMarks? = nil, options: RunOptions? = nil, isCancellation: Bool = false, header: [UInt8] = [], arguments: [Payload] = [], salt: Payload? = nil) {
             self.run = run
             self.epoch = epoch
             self.position = position
@@ -3598,6 +3683,9 @@ extension Command {
             self.call = call
             self.options = options
             self.isCancellation = isCancellation
+            self.header = header
+            self.arguments = arguments
+            self.salt = salt
         }
     }
 }
@@ -3630,11 +3718,17 @@ extension Command.Delegation: ProtobufMapped {
             onMaxAttempts: try FieldReader.text(raw.pointee.on_max_attempts, "raftoral.Delegation.on_max_attempts"),
             call: try FieldReader.message(raw.pointee.call),
             options: try FieldReader.message(raw.pointee.options),
-            isCancellation: raw.pointee.is_cancellation != 0)
+            isCancellation: raw.pointee.is_cancellation != 0,
+            header: FieldReader.bytes(raw.pointee.header),
+            arguments: try FieldReader.list(raw.pointee.n_arguments, raw.pointee.arguments) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.Delegation.arguments") },
+            salt: try FieldReader.message(raw.pointee.salt))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.salt { do { let mark = writer.count; value.write(to: &writer); writer.header(832, since: mark) } }
+        for element in self.arguments.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(831, since: mark) } }
+        if !self.header.isEmpty { writer.bytes(830, self.header) }
         if self.isCancellation { writer.varint(800, self.isCancellation ? 1 : 0) }
         if let value = self.options { do { let mark = writer.count; value.write(to: &writer); writer.header(544, since: mark) } }
         if let value = self.call { do { let mark = writer.count; value.write(to: &writer); writer.header(543, since: mark) } }
@@ -4290,8 +4384,10 @@ public struct DescribeWorkflowResponse: WireMessage {
     public var nextPageToken: String
     /// Of a Swift run that began at protocol level 11 or later: a replay applies the rules of that level.
     public var followsContract: Bool
+    /// Of such a run. Only the first page has it.
+    public var objects: Optional<RunObjects>
 
-    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "", memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:], furtherArguments: [Payload] = [], nextIdempotencyKey: String = "", isExported: Bool = false, namesCalls: Bool = false, openSteps: [CheckpointSummary] = [], isRepaired: Bool = false, nextPageToken: String = "", followsContract: Bool = false) {
+    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "", memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:], furtherArguments: [Payload] = [], nextIdempotencyKey: String = "", isExported: Bool = false, namesCalls: Bool = false, openSteps: [CheckpointSummary] = [], isRepaired: Bool = false, nextPageToken: String = "", followsContract: Bool = false, objects: RunObjects? = nil) {
         self.summary = summary
         self.input = input
         self.result = result
@@ -4310,6 +4406,7 @@ public struct DescribeWorkflowResponse: WireMessage {
         self.isRepaired = isRepaired
         self.nextPageToken = nextPageToken
         self.followsContract = followsContract
+        self.objects = objects
     }
 }
 
@@ -4345,11 +4442,13 @@ extension DescribeWorkflowResponse: ProtobufMessage {
             openSteps: try FieldReader.list(raw.pointee.n_open_steps, raw.pointee.open_steps) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.DescribeWorkflowResponse.open_steps") },
             isRepaired: raw.pointee.is_repaired != 0,
             nextPageToken: try FieldReader.text(raw.pointee.next_page_token, "raftoral.DescribeWorkflowResponse.next_page_token"),
-            followsContract: raw.pointee.follows_contract != 0)
+            followsContract: raw.pointee.follows_contract != 0,
+            objects: try FieldReader.message(raw.pointee.objects))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.objects { do { let mark = writer.count; value.write(to: &writer); writer.header(830, since: mark) } }
         if self.followsContract { writer.varint(800, self.followsContract ? 1 : 0) }
         if self.isRepaired { writer.varint(542, self.isRepaired ? 1 : 0) }
         for element in self.openSteps.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(541, since: mark) } }

@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralMessages
+import RaftoralModel
 import RaftoralTemporalMessages
 
 // What an export writes about states and calls, and what an import makes of it.
@@ -16,7 +17,7 @@ extension ObjectState {
             (0..<1 << 46).contains(object.changedMilliseconds)
         else { throw .damage("the id, the version or the time of the object's state is invalid") }
         guard !transferred.objectState.isEmpty, Self.problem(in: transferred.objectState) == nil else {
-            throw .damage("the object's state is not one payload of up to \(Self.objectStateByteCountMax) bytes")
+            throw .damage("the object's state is not one payload of up to \(ObjectID.objectStateByteCountMax) bytes")
         }
         self.init(
             of: id.text, className: id.className, runID: transferred.runID, RunID(group: .firstWorkflows, index: 0),

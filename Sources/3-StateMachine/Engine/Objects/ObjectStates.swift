@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngineMessages
+import RaftoralModel
 import RaftoralTemporalMessages
 
 /// The state of one object. It is stored as an ended run of the kind `object`, so that splits, backups and restores carry it. That kind
@@ -8,9 +9,6 @@ import RaftoralTemporalMessages
 /// The run has one event, `WorkflowExecutionStarted`, which each write replaces. Its input is the value, and its
 /// `continued_execution_run_id` the version.
 package struct ObjectState {
-    /// The state of an object, after its codec.
-    static let objectStateByteCountMax = 1 << 20
-
     package let run: Execution
 
     package init(_ run: Execution) { self.run = run }
@@ -39,13 +37,8 @@ package struct ObjectState {
     }
 
     /// Continues the words "the state of 'id'".
-    package static func problem(withByteCount count: Int) -> String? {
-        guard count > objectStateByteCountMax else { return nil }
-        return "would have \(count) bytes, and may have \(objectStateByteCountMax): divide it among several keys"
-    }
-
     static func problem(in value: [UInt8]) -> String? {
-        if let reason = problem(withByteCount: value.count) { return reason }
+        if let reason = ObjectID.problem(withStateByteCount: value.count) { return reason }
         let isOnePayload = (try? Temporal.Payloads(decoding: value))?.payloads.count == 1
         return value.isEmpty || isOnePayload ? nil : "is not one payload: correct the worker's marker"
     }

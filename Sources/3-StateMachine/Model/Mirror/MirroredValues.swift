@@ -12,7 +12,7 @@ extension RunBeginning {
             keyOrigins: run.keyOrigins.map {
                 MirroredOrigin(
                     name: $0.name, end: $0.end, keyNumbers: $0.keyNumbers.ordered(), keepsListed: $0.keepsListed)
-            })
+            }, objects: run.objects)
     }
 }
 
@@ -38,6 +38,7 @@ extension WorkflowRun {
         hasUniqueKeys = beginning.hasUniqueKeys
         namesCalls = beginning.namesCalls
         followsContract = beginning.followsContract
+        objects = beginning.objects ?? RunObjects()
         keyOrigins = beginning.keyOrigins.map {
             StepKeys.Origin(name: $0.name, end: $0.end, keyNumbers: Set($0.keyNumbers), keepsListed: $0.keepsListed)
         }

@@ -43,7 +43,8 @@ package final class RunFeed {
         if run.feed !== self {
             restart(run)
             delta.beginning = RunBeginning(run)
-            _ = page.takes(run.input.byteCount + run.keyOrigins.reduce(1_024) { $0 + 64 + 8 * $1.keyNumbers.count })
+            let valueByteCount = run.input.byteCount + run.objects.byteCount
+            _ = page.takes(valueByteCount + run.keyOrigins.reduce(1_024) { $0 + 64 + 8 * $1.keyNumbers.count })
         }
         while let position = unsentPositions.first {
             if let record = run.record(at: position) {

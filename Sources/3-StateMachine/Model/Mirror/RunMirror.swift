@@ -27,10 +27,11 @@ package final class RunMirror {
     /// Takes the pages of one delta at once: the code must not get a record before one of an earlier entry.
     /// They may have the whole run again. It stays the same object then, so that its execution continues.
     package func follow(_ pages: [RunDelta], _ effects: inout [Effect]) throws(Mismatch) {
-        if pages.first?.beginning != nil {
+        if let beginning = pages.first?.beginning {
             guard try RunMirror(pages).run.continues(run) else {
                 throw Mismatch(description: "run \(run.id) has gone back in time within epoch \(run.epoch)")
             }
+            run.objects = beginning.objects ?? RunObjects()
             run.inbox = RunInbox()
             run.pauses = [:]
             run.openSteps = [:]

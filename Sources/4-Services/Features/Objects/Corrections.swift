@@ -3,6 +3,7 @@ import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralInnerLoops
 import RaftoralMessages
+import RaftoralModel
 import RaftoralRouter
 import RaftoralStorage
 import RaftoralTemporalMessages
@@ -38,7 +39,7 @@ struct Correction: Sendable {
                     + "change it by a method, or let the code accept it")
         }
         if let reason = holder?.call.obstacleToCorrection { throw .precondition(reason) }
-        if let reason = ObjectState.problem(withByteCount: json.count { $0 > 0x20 }) {
+        if let reason = ObjectID.problem(withStateByteCount: json.count { $0 > 0x20 }) {
             throw .invalid("the state of \(name) \(reason)")
         }
         let edit: StateEdit
@@ -47,7 +48,7 @@ struct Correction: Sendable {
         }
         if !edit.notes.isEmpty { metadata[SDKName.notesKey] = edit.notes }
         value = Temporal.Payloads(payloads: [Temporal.Payload(metadata: metadata, data: edit.data)]).encoded()
-        if let reason = ObjectState.problem(withByteCount: value.count) {
+        if let reason = ObjectID.problem(withStateByteCount: value.count) {
             throw .invalid("the state of \(name) \(reason)")
         }
         preview = PreviewCorrectionResponse(

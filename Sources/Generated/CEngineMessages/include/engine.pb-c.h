@@ -3786,10 +3786,21 @@ struct  Raftoral__Engine__FunctionState
    * it began at protocol level 11 or later. `RunFormat` says what that changes
    */
   protobuf_c_boolean follows_contract;
+  /*
+   * From protocol level 11 on.
+   */
+  /*
+   * `Payloads` with `RunObjects.salt`
+   */
+  ProtobufCBinaryData call_salt;
+  /*
+   * the keys of the run that has made that salt. It counts only for runs with the same
+   */
+  char *salted_keys;
 };
 #define RAFTORAL__ENGINE__FUNCTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__function_state__descriptor) \
-    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
+    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, {0,NULL}, (char *)protobuf_c_empty_string }
 
 
 /*

@@ -142,10 +142,14 @@ struct  Raftoral__RunBeginning
   protobuf_c_boolean follows_contract;
   size_t n_key_origins;
   Raftoral__MirroredOrigin **key_origins;
+  /*
+   * when a call gets its state, the whole run comes again
+   */
+  Raftoral__RunObjects *objects;
 };
 #define RAFTORAL__RUN_BEGINNING__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_beginning__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, NULL }
 
 
 /*

@@ -77,6 +77,7 @@ typedef struct Raftoral__WorkflowCommand Raftoral__WorkflowCommand;
 typedef struct Raftoral__ExecutionInput Raftoral__ExecutionInput;
 typedef struct Raftoral__WorkflowStart Raftoral__WorkflowStart;
 typedef struct Raftoral__WorkflowEnd Raftoral__WorkflowEnd;
+typedef struct Raftoral__RunObjects Raftoral__RunObjects;
 typedef struct Raftoral__NextRun Raftoral__NextRun;
 typedef struct Raftoral__WorkflowCheckpoint Raftoral__WorkflowCheckpoint;
 typedef struct Raftoral__WorkflowCheckpoint__SearchAttributesEntry Raftoral__WorkflowCheckpoint__SearchAttributesEntry;
@@ -1704,10 +1705,56 @@ struct  Raftoral__WorkflowEnd
    * with FAILED: the code has said that a retry would not help. From protocol level 10 on
    */
   protobuf_c_boolean is_final;
+  /*
+   * With COMPLETED, for the call of an object. With neither, the state stays. From protocol level 11 on.
+   */
+  Raftoral__Payload *state;
+  protobuf_c_boolean clears_state;
 };
 #define RAFTORAL__WORKFLOW_END__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_end__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0 }
+
+
+/*
+ * What a Swift run needs to be the call of an object, and to call objects.
+ */
+struct  Raftoral__RunObjects
+{
+  ProtobufCMessage base;
+  /*
+   * the ids of its calls and the keys of its children derive from this. Empty: from `origin`
+   */
+  char *keys;
+  /*
+   * the run that has begun its history
+   */
+  char *origin;
+  /*
+   * JSON: the objects whose keys its waiting ancestors hold. Empty: none
+   */
+  char *held;
+  /*
+   * hides the arguments of its calls. Absent until a run with these keys has made a call
+   */
+  Raftoral__Payload *salt;
+  /*
+   * it is a call, and has got its key. Its input is the name of the method
+   */
+  protobuf_c_boolean has_key;
+  /*
+   * of the method
+   */
+  size_t n_arguments;
+  Raftoral__Payload **arguments;
+  /*
+   * as it came with the key, or with a correction. Absent: the key has none
+   */
+  Raftoral__Payload *state;
+};
+#define RAFTORAL__RUN_OBJECTS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_objects__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, 0, 0,NULL, NULL }
 
 
 /*
@@ -1724,10 +1771,14 @@ struct  Raftoral__NextRun
    */
   size_t n_unread_positions;
   uint32_t *unread_positions;
+  /*
+   * a `temporal.api.common.v1.Header`. From protocol level 11 on
+   */
+  ProtobufCBinaryData header;
 };
 #define RAFTORAL__NEXT_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__next_run__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, NULL, 0,NULL }
+    , (char *)protobuf_c_empty_string, 0, NULL, 0,NULL, {0,NULL} }
 
 
 struct  Raftoral__WorkflowCheckpoint__SearchAttributesEntry
@@ -2084,10 +2135,26 @@ struct  Raftoral__Delegation
    * asks the run of `workflow_id` to cancel, and begins nothing. From protocol level 11 on
    */
   protobuf_c_boolean is_cancellation;
+  /*
+   * Of a child. From protocol level 11 on.
+   */
+  /*
+   * a `temporal.api.common.v1.Header`
+   */
+  ProtobufCBinaryData header;
+  /*
+   * of the call of an object, whose `input` is the name of the method
+   */
+  size_t n_arguments;
+  Raftoral__Payload **arguments;
+  /*
+   * of such a call: becomes `RunObjects.salt`, unless the run has one
+   */
+  Raftoral__Payload *salt;
 };
 #define RAFTORAL__DELEGATION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__delegation__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, RAFTORAL__PARENT_END__PARENT_END_UNSPECIFIED, 0, 0, (char *)protobuf_c_empty_string, NULL, NULL, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, RAFTORAL__PARENT_END__PARENT_END_UNSPECIFIED, 0, 0, (char *)protobuf_c_empty_string, NULL, NULL, 0, {0,NULL}, 0,NULL, NULL }
 
 
 /*
@@ -2510,10 +2577,14 @@ struct  Raftoral__DescribeWorkflowResponse
    * of a Swift run that began at protocol level 11 or later: a replay applies the rules of that level
    */
   protobuf_c_boolean follows_contract;
+  /*
+   * of such a run. Only the first page has it
+   */
+  Raftoral__RunObjects *objects;
 };
 #define RAFTORAL__DESCRIBE_WORKFLOW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_workflow_response__descriptor) \
-    , NULL, NULL, NULL, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0 }
+    , NULL, NULL, NULL, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, NULL }
 
 
 /*
@@ -5369,6 +5440,25 @@ Raftoral__WorkflowEnd *
 void   raftoral__workflow_end__free_unpacked
                      (Raftoral__WorkflowEnd *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__RunObjects methods */
+void   raftoral__run_objects__init
+                     (Raftoral__RunObjects         *message);
+size_t raftoral__run_objects__get_packed_size
+                     (const Raftoral__RunObjects   *message);
+size_t raftoral__run_objects__pack
+                     (const Raftoral__RunObjects   *message,
+                      uint8_t             *out);
+size_t raftoral__run_objects__pack_to_buffer
+                     (const Raftoral__RunObjects   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RunObjects *
+       raftoral__run_objects__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__run_objects__free_unpacked
+                     (Raftoral__RunObjects *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__NextRun methods */
 void   raftoral__next_run__init
                      (Raftoral__NextRun         *message);
@@ -7573,6 +7663,9 @@ typedef void (*Raftoral__WorkflowStart_Closure)
 typedef void (*Raftoral__WorkflowEnd_Closure)
                  (const Raftoral__WorkflowEnd *message,
                   void *closure_data);
+typedef void (*Raftoral__RunObjects_Closure)
+                 (const Raftoral__RunObjects *message,
+                  void *closure_data);
 typedef void (*Raftoral__NextRun_Closure)
                  (const Raftoral__NextRun *message,
                   void *closure_data);
@@ -8593,6 +8686,7 @@ extern const ProtobufCMessageDescriptor raftoral__workflow_command__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__execution_input__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_end__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__run_objects__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__next_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__search_attributes_entry__descriptor;

@@ -4,56 +4,64 @@ import PackageDescription
 /// The import rules: the folder of each module, and what its files may import. `make check` holds the sources to this table. Every
 /// module may also import Base and Telemetry, and none a higher layer. docs/internals/architecture.md says what they are for.
 let imports: KeyValuePairs = [
-    "1-Foundations/Base": "Glibc Synchronization",
-    "1-Foundations/Telemetry": "Logging Glibc Synchronization",
+    "1-Foundations/LibC": "Glibc",
+    "1-Foundations/Base": "LibC Synchronization",
+    "1-Foundations/Telemetry": "Logging LibC Synchronization",
     "1-Foundations/Raft": "",
     "1-Foundations/Storage": "Raft CSQLite CChecksum CZstd Glibc",
-    "1-Foundations/Transport": "CNGHTTP2 CHTTPParser COpenSSLShims CZlib FoundationEssentials Glibc",
-    "1-Foundations/Reactor": "CUV CUVShims CCurlShims Glibc Synchronization",
-    "1-Foundations/Protobuf": "CProtobuf Glibc",
-    "Generated/Messages": "Protobuf Raft CProtobuf CMessages",
-    "Generated/TemporalMessages": "Protobuf CProtobuf CTemporalMessages",
+    "1-Foundations/Transport": "CNGHTTP2 CHTTPParser COpenSSLShims CZlib FoundationEssentials LibC",
+    "1-Foundations/Reactor": "CUV CUVShims CCurlShims LibC Synchronization",
+    "1-Foundations/Protobuf": "CProtobuf LibC",
+    "Generated/CoreMessages": "Protobuf CProtobuf CMessages",
+    "Generated/CoreTemporalMessages": "Protobuf CProtobuf CTemporalMessages",
+    "Generated/Messages": "Protobuf CoreMessages Raft CProtobuf CMessages",
+    "Generated/TemporalMessages": "Protobuf CoreTemporalMessages CProtobuf CTemporalMessages",
     "Generated/EngineMessages": "Protobuf TemporalMessages CProtobuf CTemporalMessages CEngineMessages",
     "Generated/OperatorMessages": "Protobuf TemporalMessages CProtobuf CTemporalMessages",
-    "2-Server/Access": "Transport Messages CSignatureShims FoundationEssentials Glibc",
+    "2-Server/Credentials": "Transport FoundationEssentials",
+    "2-Server/Access": "Transport Messages Credentials CSignatureShims Glibc",
     "2-Server/ObjectStores": "Transport Access Reactor COpenSSL CExpat FoundationEssentials Glibc",
-    "2-Server/ClusterClient": "Transport Protobuf Messages",
+    "2-Server/ClusterClient": "Transport Protobuf CoreMessages",
+    "2-Server/ClusterViews": "Messages",
     "2-Server/Router": "Transport Protobuf Messages Access",
     "2-Server/Cluster":
-        "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Synchronization",
-    "2-Server/Archive": "Raft Storage Protobuf Messages Access ClusterClient Cluster CArchiveShims CZstd",
+        "Raft Storage Transport Protobuf Messages Access ClusterClient ClusterViews Router CMessages Synchronization",
+    "2-Server/Archive": "Raft Storage Protobuf Messages Access ClusterClient ClusterViews Cluster CArchiveShims CZstd",
     "2-Server/ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
     "2-Server/Web":
         "Storage Transport Protobuf Messages Access ProtoJSON Router ClusterClient Cluster Page FoundationEssentials Glibc",
     "2-Server/Audit": "Transport Protobuf Messages Access ProtoJSON Router Cluster Reactor",
-    "3-StateMachine/Model": "Messages",
+    "3-StateMachine/Model": "Protobuf CoreMessages CoreTemporalMessages",
     "3-StateMachine/Engine": "Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model",
-    "4-Services/Runtime": "Messages Model Dispatch FoundationEssentials Glibc Synchronization",
+    "4-Services/Runtime": "CoreMessages Model Dispatch FoundationEssentials LibC Synchronization",
     "4-Services/Workflows":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck Glibc",
     "4-Services/InnerLoops": "Storage Protobuf TemporalMessages EngineMessages ProtoJSON Engine",
     "4-Services/Features":
-        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ProtoJSON Model Engine Router Cluster Archive Workflows InnerLoops",
+        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ClusterViews ProtoJSON Model Engine Router Cluster Archive Workflows InnerLoops",
     "4-Services/Migrations":
         "Raft Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows",
     "4-Services/Node":
         "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Model Runtime Engine Router Cluster Archive Workflows Features Migrations",
+    "5-Libraries/Client":
+        "Transport Protobuf CoreMessages CoreTemporalMessages Credentials ClusterClient Model Runtime Reactor Logging FoundationEssentials LibC",
+    "5-Libraries/Worker": "Client",
     "5-Libraries/Raftoral":
-        "Raft Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Cluster Archive Model Runtime Engine Node Web Audit Reactor ObjectStores CoreMetrics Logging FoundationEssentials Glibc Synchronization",
+        "Raft Storage Transport Protobuf Messages Access ClusterClient ClusterViews Cluster Archive Model Runtime Node Web Audit Reactor ObjectStores Client Worker CoreMetrics Logging FoundationEssentials Synchronization",
     "5-Libraries/Testing": "Storage Reactor Cluster Raftoral",
     "5-Libraries/Tracing": "Runtime swift-distributed-tracing",
     "5-Libraries/Lifecycle": "Raftoral ServiceLifecycle",
     "6-Program/Transfer":
-        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Access ClusterClient ProtoJSON Engine Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Access ClusterClient ClusterViews ProtoJSON Engine Glibc",
     "6-Program/Arguments": "FoundationEssentials Glibc",
     "6-Program/ClientCommands":
-        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient ProtoJSON Model Engine Reactor Transfer Arguments FoundationEssentials Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient ClusterViews ProtoJSON Model Engine Reactor Transfer Arguments FoundationEssentials Glibc",
     "6-Program/CommandLine":
-        "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Workflows Features Node Reactor ObjectStores Raftoral Transfer ClientCommands Arguments FoundationEssentials Glibc Synchronization",
+        "Storage Transport Messages Access ClusterClient ClusterViews Runtime Cluster Archive Workflows Features Node Reactor ObjectStores Raftoral Transfer ClientCommands Arguments FoundationEssentials Glibc Synchronization",
     "7-Simulation/StorageTesting": "Storage",
     "7-Simulation/Auditor": "Transport Protobuf TemporalMessages OperatorMessages",
     "7-Simulation/Simulator":
-        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Router Workflows Node Web Transfer Auditor Foundation Glibc",
+        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ClusterViews Cluster Archive Model Runtime Engine Router Workflows Node Web Transfer Auditor Foundation Glibc",
     "7-Simulation/SimulatorCommand": "Simulator Arguments Foundation",
 ]
 
@@ -122,7 +130,7 @@ func module(_ folder: String, _ allowed: String) -> Target {
     if let name = ["CommandLine": "raftoral", "SimulatorCommand": "raftoral-sim"][module] {
         return program(name, path, allowed)
     }
-    let common = ["Base": "", "Telemetry": "Base "][module] ?? "Base Telemetry "
+    let common = ["LibC": "", "Base": "", "Telemetry": "Base "][module] ?? "Base Telemetry "
     return .target(
         name: targetName(module), dependencies: dependencies(common + allowed), path: path, swiftSettings: strict)
 }
@@ -149,6 +157,10 @@ let package = Package(
     name: "raftoral",
     products: [
         .library(name: "Raftoral", targets: ["Raftoral"]),
+        // Calls a cluster that runs elsewhere, and links no node: docs/swift/client.md.
+        .library(name: "RaftoralClient", targets: ["RaftoralClient"]),
+        // Executes workflows for a cluster that runs elsewhere, and links no node.
+        .library(name: "RaftoralWorker", targets: ["RaftoralWorker"]),
         // Clusters in the process of a test, whose time the test advances, and replays: docs/swift/workflows.md#testing.
         .library(name: "RaftoralTesting", targets: ["RaftoralTesting"]),
         // Spans of swift-distributed-tracing for the steps of workflows.
@@ -199,7 +211,7 @@ let package = Package(
 
         // The programs of docs/swift/embedding.md.
         program("greeter", "Examples/Greeter", "Raftoral"),
-        program("caller", "Examples/Caller", "Raftoral"),
+        program("caller", "Examples/Caller", "Client"),
         program("heartbeat", "Examples/Heartbeat", "Raftoral"),
         // The program of docs/tutorials/swift.md.
         program("payroll", "Examples/Payroll", "Raftoral"),
@@ -260,8 +272,9 @@ if let module = Context.environment["RAFTORAL_QUICK"] {
 // quarters of the time of `-O`, and `-Onone` in a third. The loops of Features stand in InnerLoops.
 let small = [
     "Storage", "Reactor", "Messages", "OperatorMessages", "Access", "ObjectStores", "ClusterClient", "Router",
-    "Archive",
-    "Web", "Audit", "InnerLoops", "Migrations", "Node", "Raftoral", "Transfer",
+    "Archive", "Web", "Audit", "InnerLoops", "Migrations", "Node", "Raftoral", "Transfer", "CoreMessages",
+    "Credentials",
+    "ClusterViews", "Client", "Worker",
 ]
 let unoptimized = ["Features", "Arguments", "ClientCommands", "CommandLine"]
 
@@ -271,7 +284,7 @@ let isForTests = Context.environment["RAFTORAL_OPTIMIZE"] != nil
 let fastestInTests = ["Base", "Raft", "Storage", "Transport", "Protobuf"]
 let unoptimizedInTests = [
     "OperatorMessages", "Transfer", "ClusterClient", "Web", "Audit", "InnerLoops", "Migrations", "Auditor", "Simulator",
-    "SimulatorCommand", "Archive", "ObjectStores", "Access",
+    "SimulatorCommand", "Archive", "ObjectStores", "Access", "Credentials", "ClusterViews",
 ]
 // `make simulate` only.
 let isForSeeds = Context.environment["RAFTORAL_SIMULATE"] != nil

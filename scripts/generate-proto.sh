@@ -145,6 +145,6 @@ place "$fresh" Sources/4-Services/Features/Generated ShardRoutes.swift
 mkdir "$fresh/commands"
 python3 -B scripts/messages/commands.py $generated/EngineMessages >"$fresh/commands/CommandSwitches.swift"
 python3 -B scripts/messages/events.py $generated/TemporalMessages/history.pb.swift >"$fresh/commands/EventTypes.swift"
-python3 -B scripts/messages/titles.py $generated/TemporalMessages >"$fresh/commands/Titles.swift"
+python3 -B scripts/messages/titles.py $generated/{Core,}TemporalMessages >"$fresh/commands/Titles.swift"
 place "$fresh/commands" Sources/3-StateMachine/Engine/Generated '*.swift'
 exit $outdated

@@ -1,4 +1,4 @@
-import Raftoral
+import RaftoralClient
 
 struct Number: Codable, Sendable {
     var result: Int

@@ -3,7 +3,7 @@ import RaftoralMessages
 import XCTest
 
 @testable import RaftoralCluster
-@testable import RaftoralClusterClient
+@testable import RaftoralClusterViews
 
 /// Node 1 is group 1, and nodes 2 to 5 are spare.
 final class MembershipGroupsTests: XCTestCase {

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages

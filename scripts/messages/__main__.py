@@ -28,7 +28,8 @@ def main(arguments: list[str]) -> int:
 
     def write(module: Module, name: str, origin: str, text: str) -> None:
         if text:
-            lines = [HEADER.format(origin=origin), *(f"import {other}" for other in module.imports), "", text.rstrip(), ""]
+            imports = [f"import {other}" for other in module.imports] + [f"@_exported import {module.exported}"] * bool(module.exported)
+            lines = [HEADER.format(origin=origin), *imports, "", text.rstrip(), ""]
             (folder / module.folder).mkdir(parents=True, exist_ok=True)
             (folder / module.folder / f"{name}.pb.swift").write_text("\n".join(lines))
 

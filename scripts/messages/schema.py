@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
+from typing import Any
 
 import descriptors as proto
 from names import lower_camel, type_name, upper_camel
@@ -27,6 +28,8 @@ class Module:
     list_name: str
     # The full names of its messages, enums and services.
     members: set[str]
+    # The module whose names it offers as its own.
+    exported: str = ""
 
 
 @dataclass
@@ -50,8 +53,9 @@ class Schema:
     def __init__(self, files: list[proto.File], table: Path) -> None:
         content = tomllib.loads(table.read_text())
         services = {service.full_name for file in files for service in file.services}
-        self.main_module = Module("messages", content.pop("imports"), content.pop("list"), services)
+        self.main_module = Module("messages", content.pop("imports"), content.pop("list"), set(services))
         module_rules = content.pop("modules", {})
+        core_rule = content.pop("core", None)
         # What whole messages conform to.
         self.protocol: str = content.pop("protocol", "WireMessage")
         # Enums of large alternatives. Each value is on the heap, so a copy costs one reference.
@@ -84,8 +88,29 @@ class Schema:
             members = self.of_package(rule["package"]) if "package" in rule else self.only_of_calls(rule["calls"], rule["except"])
             self.modules.append(Module(f"modules/{name}", sorted(self.main_module.imports + rule["imports"]), f"All{name}", members))
             self.main_module.members -= members
+        # The module that all others import.
+        self.lowest_module = self.main_module
+        if core_rule:
+            self.split_core(core_rule, self.core_types(core_rule, files) | services)
 
     # Which module has what
+
+    def split_core(self, rule: dict[str, Any], members: set[str]) -> None:
+        name = rule["module"]
+        self.main_module.exported = f"Raftoral{name}"
+        for module in self.modules:
+            module.members -= members
+        self.lowest_module = Module(f"modules/{name}", rule["imports"], f"All{name}", members)
+        self.modules.append(self.lowest_module)
+
+    def core_types(self, rule: dict[str, Any], files: list[proto.File]) -> set[str]:
+        """The types that the rule names, those of the files that it names, and all that they need."""
+        known = {*self.swift.values(), *(file.name for file in files)}
+        if unknown := sorted({*rule["types"], *rule["files"]} - known):
+            raise SchemaError(f"`core` names {unknown[0]}, which is neither a type in Swift nor a file")
+        roots = [name for name, swift in self.swift.items() if swift in rule["types"]]
+        roots += [item.full_name for file in files if file.name in rule["files"] for item in (*file.messages, *file.enums)]
+        return self.needed_by(roots)
 
     def of_package(self, package: str) -> set[str]:
         return {name for name in self.swift if (self.messages.get(name) or self.enums[name]).package == package}

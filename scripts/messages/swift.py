@@ -73,8 +73,9 @@ class Writer:
         ]
         lines = ["/// Every message, for tests.", f"package enum {self.module.list_name} {{"]
         lines.append("    package static let types: [any ProtobufMessage.Type] = [")
-        lines += [*(f"        {name}.self," for name in names), "    ]", "}", ""]
-        if self.module is not self.schema.main_module:
+        core = f" + {self.schema.lowest_module.list_name}.types" if self.module.exported else ""
+        lines += [*(f"        {name}.self," for name in names), f"    ]{core}", "}", ""]
+        if self.module is not self.schema.lowest_module:
             return "\n".join(lines)
         namespaces = {section.namespace for section in self.schema.sections.values() if section.namespace}
         return "\n".join([*lines, *(f"public enum {name} {{}}" for name in sorted(namespaces))])

@@ -1,8 +1,8 @@
 """Prints the names by which Temporal's texts call the values of some enums, such as `StartToClose`, and who asks for a batch job.
 
-usage: python3 scripts/messages/titles.py FOLDER
+usage: python3 scripts/messages/titles.py FOLDER…
 
-FOLDER has the Swift code that was generated from proto/temporal.
+The folders have the Swift code that was generated from proto/temporal.
 """
 
 import re
@@ -26,8 +26,8 @@ def extension(name: str, members: list[str]) -> list[str]:
     return ["", f"extension Temporal.{name} {{", *(f"    {line}" for line in members), "}"]
 
 
-def main(folder: Path) -> None:
-    code = "".join(path.read_text() for path in sorted(folder.glob("*.pb.swift")))
+def main(folders: list[Path]) -> None:
+    code = "".join(path.read_text() for folder in folders for path in sorted(folder.glob("*.pb.swift")))
     lines = [HEADER.format(origin="proto/temporal").rstrip(), "import RaftoralTemporalMessages"]
     for enum in ENUMS:
         body = code.partition(f"enum {enum}:")[2].partition("case unrecognized")[0]
@@ -39,4 +39,4 @@ def main(folder: Path) -> None:
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]))
+    main([Path(name) for name in sys.argv[1:]])

@@ -1,4 +1,4 @@
-import Glibc
+import RaftoralLibC
 
 /// Stops the process when one of our own rules is broken, in release builds too.
 ///

@@ -1,4 +1,4 @@
-import Glibc
+import RaftoralLibC
 
 /// A mutex of the system's. (`Synchronization.Mutex` would do, but the thread sanitizer misreads it.)
 package final class Lock: @unchecked Sendable {

@@ -1,4 +1,4 @@
-import Glibc
+import RaftoralLibC
 
 /// What the program was started with.
 ///
@@ -39,7 +39,7 @@ package enum ProgramArguments {
         var bytes: [UInt8] = []
         var piece = [UInt8](repeating: 0, count: 64 << 10)
         while true {
-            let count = Glibc.read(descriptor, &piece, piece.count)
+            let count = RaftoralLibC.read(descriptor, &piece, piece.count)
             if count < 0, errno == EINTR { continue }
             guard count >= 0 else { return nil }
             if count == 0 { break }

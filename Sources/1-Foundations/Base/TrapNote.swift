@@ -1,4 +1,4 @@
-import Glibc
+import RaftoralLibC
 import Synchronization
 
 /// Last words: a text for standard error if the thread traps between `begin` and `end`. Optimized code traps without a word.

@@ -1,4 +1,4 @@
-import Glibc
+import RaftoralLibC
 
 /// Text that is equal only to the same bytes. `String` compares by Unicode equivalence, whose tables change between
 /// versions of the standard library: replicas must not depend on them.

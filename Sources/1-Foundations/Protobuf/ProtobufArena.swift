@@ -1,6 +1,6 @@
-import RaftoralCProtobuf
-import Glibc
 import RaftoralBase
+import RaftoralCProtobuf
+import RaftoralLibC
 
 /// Memory for the C structs of one decoding: a pointer moves through a block, and everything is given
 /// back at once. Each thread keeps one arena with a warm block.

@@ -1,5 +1,5 @@
-import Glibc
 import RaftoralBase
+import RaftoralLibC
 
 /// Decides whether the loop stays awake while another thread writes for it, because a wake-up takes as long as a fast disk's
 /// `fdatasync`. It never does so for a caller or a peer, and the writing threads never do: Benchmarks/README.md has the gains.

@@ -1,4 +1,4 @@
-import Glibc
+import RaftoralLibC
 
 /// What a container or the sandbox of a service does to this process. Messages use it to name the cause of a failure.
 package enum Confinement {

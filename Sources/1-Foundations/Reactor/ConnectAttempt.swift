@@ -1,7 +1,7 @@
+import RaftoralBase
 import RaftoralCUV
 import RaftoralCUVShims
-import Glibc
-import RaftoralBase
+import RaftoralLibC
 
 /// One `connect`: resolves the name, then tries its addresses, the next one after a while beside those that
 /// are still silent, or at once when one fails (RFC 8305). The first that answers wins. While the lookup is slow, the last

@@ -1,5 +1,5 @@
-import Glibc
 import RaftoralBase
+import RaftoralLibC
 
 /// How many descriptors this process may have, and how they are shared out.
 package enum DescriptorBudget {

@@ -1,7 +1,7 @@
+import RaftoralBase
 import RaftoralCUV
 import RaftoralCUVShims
-import Glibc
-import RaftoralBase
+import RaftoralLibC
 import Synchronization
 
 /// One libuv loop: the source of everything that happens in a node, and the executor of its asynchronous code.

@@ -1,5 +1,5 @@
-import Glibc
 import RaftoralCUVShims
+import RaftoralLibC
 import RaftoralTelemetry
 
 /// What the program does at signals that end it. A program that embeds a node makes its own choice.

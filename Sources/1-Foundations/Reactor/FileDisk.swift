@@ -1,6 +1,6 @@
-import RaftoralCUVShims
-import Glibc
 import RaftoralBase
+import RaftoralCUVShims
+import RaftoralLibC
 
 /// The files of the machine.
 public final class FileDisk: Disk {
@@ -80,7 +80,7 @@ public final class FileDisk: Disk {
     public func rename(_ from: String, to: String) throws(DiskError) {
         try checkPath(from, "rename")
         try checkPath(to, "rename")
-        if Glibc.rename(from, to) != 0 {
+        if RaftoralLibC.rename(from, to) != 0 {
             var error = DiskError(errno: errno, "rename", from)
             error.reason += " (to \(to))"
             throw error
@@ -139,7 +139,7 @@ public final class FileDisk: Disk {
 
     private func giveDirectoryToOwner(_ path: String) {
         guard geteuid() == 0 else { return }
-        let descriptor = retrying { Glibc.open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) }
+        let descriptor = retrying { RaftoralLibC.open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) }
         guard descriptor >= 0 else { return }
         giveToOwner(descriptor, path)
         closeDescriptor(descriptor)
@@ -163,7 +163,7 @@ public final class FileDisk: Disk {
     ) throws(DiskError) -> Int32 {
         try checkPath(path, operation)
         // O_NONBLOCK means nothing to files, but a FIFO in their place must not hold us up.
-        let descriptor = retrying { Glibc.open(path, flags | O_CLOEXEC | O_NONBLOCK, 0o600) }
+        let descriptor = retrying { RaftoralLibC.open(path, flags | O_CLOEXEC | O_NONBLOCK, 0o600) }
         guard descriptor >= 0 else { throw creationFailure(errno, operation, path) }
         return descriptor
     }
@@ -224,4 +224,4 @@ func retrying<Count: SignedInteger>(_ call: () -> Count) -> Count {
 }
 
 /// Not repeated when interrupted: on Linux the descriptor is closed all the same.
-func closeDescriptor(_ descriptor: Int32) { _ = Glibc.close(descriptor) }
+func closeDescriptor(_ descriptor: Int32) { _ = RaftoralLibC.close(descriptor) }

@@ -1,5 +1,5 @@
-import Glibc
 import RaftoralBase
+import RaftoralLibC
 
 /// Appends lines to a file, a named pipe or standard output, on a thread of its own. No method waits for that thread.
 ///
@@ -146,7 +146,7 @@ package final class LineFile: @unchecked Sendable {
         var done = 0
         while done < line.count {
             let count = line[done...].withUnsafeBytes { rest in
-                retrying { Glibc.write(descriptor, rest.baseAddress, rest.count) }
+                retrying { RaftoralLibC.write(descriptor, rest.baseAddress, rest.count) }
             }
             guard count > 0 else {
                 let code = max(errno, 1)
@@ -167,7 +167,7 @@ package final class LineFile: @unchecked Sendable {
         isNew = false
         let parent: String = path.lastIndex(of: "/").map { String(path[...$0]) } ?? "."
         // The folder need not be readable.
-        let folder = Glibc.open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        let folder = RaftoralLibC.open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard folder >= 0 else { return 0 }
         _ = fsync(folder)
         closeDescriptor(folder)
@@ -194,7 +194,7 @@ package final class LineFile: @unchecked Sendable {
         release()
         isNew = true
         let flags: Int32 = O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK | O_NOCTTY | O_CLOEXEC
-        descriptor = retrying { Glibc.open(path, flags, 0o640) }
+        descriptor = retrying { RaftoralLibC.open(path, flags, 0o640) }
         return descriptor < 0 ? errno : 0
     }
 

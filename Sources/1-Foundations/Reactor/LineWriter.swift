@@ -1,6 +1,6 @@
-import RaftoralCUVShims
-import Glibc
 import RaftoralBase
+import RaftoralCUVShims
+import RaftoralLibC
 import RaftoralTelemetry
 
 /// Writes lines on a thread of its own, so that the event loop never waits for whoever reads them.
@@ -129,7 +129,7 @@ package final class LineWriter: @unchecked Sendable {
         var rest = bytes[...]
         while !rest.isEmpty {
             let count = rest.withUnsafeBytes { bytes in
-                retrying { Glibc.write(descriptor, bytes.baseAddress, bytes.count) }
+                retrying { RaftoralLibC.write(descriptor, bytes.baseAddress, bytes.count) }
             }
             if count < 0, errno == EAGAIN || errno == EWOULDBLOCK {
                 // Another process has made the descriptor that it shares with this one non-blocking.

@@ -1,6 +1,6 @@
-import RaftoralCUV
-import Glibc
 import RaftoralBase
+import RaftoralCUV
+import RaftoralLibC
 import RaftoralTelemetry
 
 /// Timers in one heap. The loop asks for the next deadline before it polls, and runs what is due afterwards;

@@ -1,7 +1,7 @@
+import RaftoralBase
 import RaftoralCUV
 import RaftoralCUVShims
-import Glibc
-import RaftoralBase
+import RaftoralLibC
 import RaftoralTelemetry
 
 extension EventLoop {

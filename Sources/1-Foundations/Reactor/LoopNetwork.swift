@@ -1,6 +1,6 @@
-import RaftoralCUV
-import Glibc
 import RaftoralBase
+import RaftoralCUV
+import RaftoralLibC
 
 /// TCP over libuv.
 final class LoopNetwork: Network {

@@ -1,7 +1,7 @@
+import RaftoralBase
 import RaftoralCUV
 import RaftoralCUVShims
-import Glibc
-import RaftoralBase
+import RaftoralLibC
 import Synchronization
 
 /// One question to the resolver, which may take long to answer and cannot be interrupted: a question that nobody waits for

@@ -1,6 +1,6 @@
-import RaftoralCUVShims
-import Glibc
 import RaftoralBase
+import RaftoralCUVShims
+import RaftoralLibC
 import Synchronization
 
 /// A file by its descriptor. Safe for several work items at once; `close` must not come while one is at it.
@@ -50,7 +50,7 @@ final class OpenFile: DiskFile {
     /// What a shell puts in the place of a file, `<(command)`. Whoever writes there may take a moment.
     private func readPipe(_ descriptor: Int32, _ buffer: UnsafeMutableRawBufferPointer) -> Int {
         while true {
-            let count = retrying { Glibc.read(descriptor, buffer.baseAddress, buffer.count) }
+            let count = retrying { RaftoralLibC.read(descriptor, buffer.baseAddress, buffer.count) }
             guard count < 0, errno == EAGAIN else { return count }
             var source = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
             if retrying({ poll(&source, 1, Self.pipePatienceMilliseconds) }) == 0 {

@@ -1,5 +1,5 @@
-import Glibc
 import RaftoralBase
+import RaftoralLibC
 
 /// Lets the small requests of a worker that is behind collect in its socket, so that one wake-up and one write of the log serve
 /// several. It raises the socket's low-water mark, so large requests, errors and the end of the stream still wake the loop.

@@ -1,6 +1,6 @@
-import RaftoralCUV
-import Glibc
 import RaftoralBase
+import RaftoralCUV
+import RaftoralLibC
 
 /// An IPv4 or IPv6 address with its port, as the system calls take it.
 struct SocketAddress {

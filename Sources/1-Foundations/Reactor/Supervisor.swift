@@ -1,6 +1,6 @@
-import Glibc
 import RaftoralBase
 import RaftoralCUVShims
+import RaftoralLibC
 
 /// The service manager that has started this process, as sd_notify(3) describes it. Confined to the loop.
 ///

@@ -1,7 +1,7 @@
+import RaftoralBase
 import RaftoralCUV
 import RaftoralCUVShims
-import Glibc
-import RaftoralBase
+import RaftoralLibC
 
 /// A listening socket. Accepts by itself instead of through `uv_listen`, which reports a lack of descriptors in
 /// an endless loop or drops the connections: here the listener rests, and they wait in the backlog.
@@ -43,7 +43,7 @@ final class TCPListener: Listener, LoopResource {
         poll = .allocate(capacity: 1)
         let result = uv_poll_init_socket(loop.uvLoop, poll, descriptor)
         guard result == 0 else {
-            _ = Glibc.close(descriptor)
+            _ = RaftoralLibC.close(descriptor)
             throw .cannotListen(name, reason: uvReason(result))
         }
         poll.pointee.data = Unmanaged.passUnretained(self).toOpaque()
@@ -59,7 +59,7 @@ final class TCPListener: Listener, LoopResource {
         func check(_ succeeded: Bool, else descriptor: Int32? = nil) throws(NetworkError) {
             if succeeded { return }
             let number = errno
-            if let descriptor { _ = Glibc.close(descriptor) }
+            if let descriptor { _ = RaftoralLibC.close(descriptor) }
             switch number {
             case EADDRINUSE: throw .addressInUse(name)
             case EACCES, EPERM: throw .permissionDenied(name)
@@ -73,7 +73,7 @@ final class TCPListener: Listener, LoopResource {
         set(descriptor, SOL_SOCKET, SO_REUSEADDR, to: 1)
         if address.family == AF_INET6 { set(descriptor, Int32(IPPROTO_IPV6), IPV6_V6ONLY, to: 0) }
         try check(address.withPointer { bind(descriptor, $0, $1) } == 0, else: descriptor)
-        try check(Glibc.listen(descriptor, backlog) == 0, else: descriptor)
+        try check(RaftoralLibC.listen(descriptor, backlog) == 0, else: descriptor)
         return descriptor
     }
 
@@ -88,7 +88,7 @@ final class TCPListener: Listener, LoopResource {
         pause?.cancel()
         // libuv does not own the descriptor; it has to release it before it is closed.
         uv_poll_stop(poll)
-        _ = Glibc.close(descriptor)
+        _ = RaftoralLibC.close(descriptor)
         uv_close(raftoral_uv_handle(poll)) { handle in
             TCPListener.from(handle?.pointee.data) { $0.loop.release($0) }
         }

@@ -1,6 +1,6 @@
-import RaftoralCUV
-import Glibc
 import RaftoralBase
+import RaftoralCUV
+import RaftoralLibC
 
 /// Threads for what would block a loop, each started when all before it are busy.
 ///

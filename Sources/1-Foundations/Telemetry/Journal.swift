@@ -1,4 +1,4 @@
-import Glibc
+import RaftoralLibC
 
 /// The journal of systemd, which takes the priority of a line from its prefix: sd-daemon(3).
 package enum Journal {

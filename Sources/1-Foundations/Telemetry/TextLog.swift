@@ -1,5 +1,5 @@
-import Glibc
 import RaftoralBase
+import RaftoralLibC
 
 extension RaftoralLogger {
     /// Writes each line of `level` or above to standard error: the time in UTC, then `Record.text`.
@@ -31,7 +31,7 @@ extension RaftoralLogger {
         standardErrorLock.withLock {
             var rest = Array(line.utf8)[...]
             while !rest.isEmpty {
-                let count = rest.withUnsafeBytes { Glibc.write(STDERR_FILENO, $0.baseAddress, $0.count) }
+                let count = rest.withUnsafeBytes { RaftoralLibC.write(STDERR_FILENO, $0.baseAddress, $0.count) }
                 if count < 0, errno == EINTR { continue }
                 guard count > 0 else { return }
                 rest.removeFirst(count)

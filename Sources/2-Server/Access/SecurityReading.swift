@@ -89,7 +89,7 @@ package struct SecurityReading {
 
     private mutating func pem(_ path: String?) -> [UInt8] {
         guard let path else { return [] }
-        do { return try SecurityFiles.pem(SecurityFiles.read(path, disk), of: path) } catch {
+        do { return try SecurityFile.pem(SecurityFile.read(path, disk), of: path) } catch {
             fileFailures.append(error)
         }
         return []
@@ -102,7 +102,7 @@ package struct SecurityReading {
     }
 
     private mutating func readPolicy(_ path: String, issuers: [String]) throws(SecurityFailure) {
-        let saved = try SecurityFiles.text(path, disk)
+        let saved = try SecurityFile.text(path, disk)
         guard saved.lines.contains(where: { !$0.hasPrefix("#") }) else {
             // Mostly a file that is being written.
             throw SecurityFailure(description: "\(path) holds no rule, so that nobody could do anything")

@@ -12,11 +12,3 @@ extension SecurityFiles {
         return ["with JWTs, other nodes are refused until all have --cluster-token-file or --peer-tls-cert"]
     }
 }
-
-extension HostPort {
-    package var isLoopback: Bool {
-        let parts = host.split(separator: ".", omittingEmptySubsequences: false)
-        return host == "localhost" || host == "::1"
-            || parts.count == 4 && parts[0] == "127" && parts.allSatisfy { UInt8($0) != nil }
-    }
-}

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 
 /// One answer to `Discover`.
 public struct DiscoveredPeer: Equatable, Sendable {

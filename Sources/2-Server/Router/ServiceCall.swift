@@ -101,15 +101,6 @@ extension TraceContext {
     }
 }
 
-extension Metadata {
-    /// As callers send it along.
-    public init(_ trace: TraceContext) {
-        self.init()
-        add(TraceContext.traceparentName, trace.traceparent)
-        if !trace.tracestate.isEmpty { add(TraceContext.tracestateName, trace.tracestate) }
-    }
-}
-
 extension ServiceCall {
     package func respond(_ message: some WireMessage) { respond(message.encoded()) }
 

@@ -323,17 +323,3 @@ public final class ExecutionMachine {
     /// How the server calls itself in histories, as workers know it.
     static let identity = "history-service"
 }
-
-extension Temporal.WorkflowExecutionStatus {
-    /// The status in the terms of Swift workflows.
-    public var workflowStatus: WorkflowStatus {
-        switch self {
-        case .completed, .continuedAsNew: .completed
-        case .failed: .failed
-        case .canceled: .cancelled
-        case .terminated: .terminated
-        case .timedOut: .timedOut
-        default: .running
-        }
-    }
-}

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 
 /// What the history says of a call besides its name. Stored: the bits must not change.
 package struct CallTraits: OptionSet, Hashable, Sendable {

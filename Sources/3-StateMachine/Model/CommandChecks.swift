@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 
 // What commands are refused for because of their content, wherever the runs are kept.
 extension WorkflowLimits {

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 
 // The pages of a Swift run's description follow the order of the log. A checkpoint that changes between two pages moves to the end
 // and comes again, so a reader never holds an outcome without what has led to it.

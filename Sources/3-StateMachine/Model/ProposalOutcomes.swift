@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 
 // All that the owner of a run has to know of a command's result, in a node as in a worker.
 extension ProposalOutcome {

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 
 extension RunObjects {
     /// The failure of a call whose id another request has. Histories are read with it, and the runtime compares it.

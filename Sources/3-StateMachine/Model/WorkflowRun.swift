@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 
 /// What a place in a run's history holds.
 public enum HistoryEventKind: UInt8, Sendable, CaseIterable, CustomStringConvertible {

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 
 // Workflows that outlast the limits of one run.
 extension WorkflowContext {

@@ -1,6 +1,6 @@
 import FoundationEssentials
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 import RaftoralModel
 
 /// The log keeps a failure as text, so one that has passed a codec is `Encoded failure [ENCODING:DATA]`, with both in Base64.

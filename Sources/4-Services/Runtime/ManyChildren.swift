@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 import RaftoralModel
 
 // Replays depend on the numbers in this file, so no release may change them.

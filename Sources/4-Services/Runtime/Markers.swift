@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 import RaftoralModel
 
 /// Decisions that the code takes without a suspension: a patch, the verdict of a validator, or the answer to an update.

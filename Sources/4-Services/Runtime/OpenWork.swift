@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 import RaftoralModel
 
 /// What an execution has begun, and must not leave behind.

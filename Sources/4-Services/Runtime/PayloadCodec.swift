@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 
 /// Transforms the values and errors of workflows on their way to the cluster and back: encrypts or compresses them.
 ///

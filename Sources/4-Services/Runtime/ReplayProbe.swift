@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 import RaftoralModel
 
 /// Replays the runs of a test cluster beside their executions, and reports code that differs in a replay. Confined to the loop.

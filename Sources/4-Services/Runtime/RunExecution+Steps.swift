@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 import RaftoralModel
 
 /// One series of attempts of a step: from its call, or from the retry that has ended a pause.

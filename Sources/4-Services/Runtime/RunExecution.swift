@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 import RaftoralModel
 
 // A run's tasks wait at every step. Each wait is taken out of `waits` before it is resumed; builds for tests check that.

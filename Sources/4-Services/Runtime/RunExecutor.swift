@@ -1,5 +1,5 @@
-import Glibc
 import RaftoralBase
+import RaftoralLibC
 import RaftoralModel
 import RaftoralTelemetry
 import Synchronization

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 import RaftoralModel
 
 /// Executes the code of a workflow against what a run has recorded, to see whether it takes the same way. Bodies of steps are not

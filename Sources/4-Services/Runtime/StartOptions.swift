@@ -1,6 +1,6 @@
 import FoundationEssentials
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 
 /// How a workflow starts. Runs that continue it as new keep all of this but the delay.
 ///

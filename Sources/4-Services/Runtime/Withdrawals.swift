@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 import RaftoralModel
 
 // Before a saga compensates, what its body has asked of others has to end. Otherwise that could act after its compensation.

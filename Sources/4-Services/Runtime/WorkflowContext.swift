@@ -1,6 +1,6 @@
 import FoundationEssentials
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 import RaftoralModel
 
 /// What a workflow function does its work through.

@@ -3,7 +3,7 @@ import RaftoralAccess
 import RaftoralArchive
 import RaftoralBase
 import RaftoralCluster
-import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralNode
 import RaftoralReactor
 import RaftoralTelemetry

@@ -2,6 +2,7 @@ import Glibc
 import RaftoralArguments
 import RaftoralBase
 import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralMessages
 import RaftoralReactor
 import RaftoralStorage

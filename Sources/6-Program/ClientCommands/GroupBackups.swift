@@ -1,6 +1,7 @@
 import Glibc
 import RaftoralBase
 import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralMessages
 import RaftoralStorage
 

@@ -1,6 +1,6 @@
 import RaftoralArguments
 import RaftoralBase
-import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralMessages
 
 extension ClusterCommands {

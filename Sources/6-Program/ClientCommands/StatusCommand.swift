@@ -1,6 +1,7 @@
 import RaftoralArguments
 import RaftoralBase
 import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralEngine
 import RaftoralMessages
 

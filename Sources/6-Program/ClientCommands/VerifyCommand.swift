@@ -1,6 +1,7 @@
 import RaftoralArguments
 import RaftoralBase
 import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralMessages
 
 extension ClusterCommands {

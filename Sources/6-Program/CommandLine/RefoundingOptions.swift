@@ -5,7 +5,7 @@ import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
-import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralMessages
 import RaftoralReactor
 import RaftoralStorage

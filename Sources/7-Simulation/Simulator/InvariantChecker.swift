@@ -1,7 +1,7 @@
 import Glibc
 import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
-import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralEngine
 import RaftoralModel
 @_spi(Simulation) import RaftoralNode

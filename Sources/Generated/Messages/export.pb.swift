@@ -6,6 +6,7 @@ import RaftoralCMessages
 import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
+@_exported import RaftoralCoreMessages
 
 /// A family is all runs whose root has the same workflow id.
 public enum ExportScope: ProtobufEnum {
@@ -609,12 +610,6 @@ extension SyncImportResponse: ProtobufMessage {
     }
 }
 
-/// The paths of `raftoral.ExportService`.
-public enum ExportServicePath {
-    public static let exportRuns = "/raftoral.ExportService/ExportRuns"
-    public static let holdRun = "/raftoral.ExportService/HoldRun"
-}
-
 extension ExportRunsRequest: MethodRequest {
     package typealias Answer = ExportRunsResponse
     package static var methodPath: String { ExportServicePath.exportRuns }
@@ -625,13 +620,6 @@ extension HoldRunRequest: MethodRequest {
     package typealias Answer = HoldRunResponse
     package static var methodPath: String { ExportServicePath.holdRun }
     package var requestedNamespace: String { namespace }
-}
-
-/// The paths of `raftoral.ShardTransferService`.
-public enum ShardTransferServicePath {
-    public static let surveyFamilies = "/raftoral.ShardTransferService/SurveyFamilies"
-    public static let checkHold = "/raftoral.ShardTransferService/CheckHold"
-    public static let syncImport = "/raftoral.ShardTransferService/SyncImport"
 }
 
 extension SurveyFamiliesRequest: MethodRequest {

@@ -6,6 +6,7 @@ import RaftoralCMessages
 import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
+@_exported import RaftoralCoreMessages
 
 /// How far a workflow group has come.
 public enum GroupPhase: ProtobufEnum {
@@ -838,18 +839,6 @@ extension DescribeGroupResponse: ProtobufMessage {
         if self.milliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.milliseconds)) }
         do { let mark = writer.count; self.summary.write(to: &writer); writer.header(1, since: mark) }
     }
-}
-
-/// The paths of `raftoral.GroupService`.
-public enum GroupServicePath {
-    public static let addGroup = "/raftoral.GroupService/AddGroup"
-    public static let listGroups = "/raftoral.GroupService/ListGroups"
-    public static let splitGroup = "/raftoral.GroupService/SplitGroup"
-    public static let abortSplit = "/raftoral.GroupService/AbortSplit"
-    public static let removeGroup = "/raftoral.GroupService/RemoveGroup"
-    public static let closeGroup = "/raftoral.GroupService/CloseGroup"
-    public static let assignNode = "/raftoral.GroupService/AssignNode"
-    public static let describeGroup = "/raftoral.GroupService/DescribeGroup"
 }
 
 extension AddGroupRequest: MethodRequest {

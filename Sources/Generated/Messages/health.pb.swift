@@ -6,6 +6,7 @@ import RaftoralCMessages
 import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
+@_exported import RaftoralCoreMessages
 
 extension HealthCheckResponse {
     public enum ServingStatus: ProtobufEnum {
@@ -102,12 +103,6 @@ extension HealthCheckResponse: ProtobufMessage {
     public func write(to writer: inout FieldWriter) {
         if self.status.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.status.rawValue)) }
     }
-}
-
-/// The paths of `grpc.health.v1.Health`.
-public enum HealthPath {
-    public static let check = "/grpc.health.v1.Health/Check"
-    public static let watch = "/grpc.health.v1.Health/Watch"
 }
 
 extension HealthCheckRequest: MethodRequest {

@@ -6,6 +6,7 @@ import RaftoralCMessages
 import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
+@_exported import RaftoralCoreMessages
 
 public struct SyncBatchPartRequest: WireMessage {
     public var namespace: String
@@ -331,13 +332,6 @@ extension ResetRelativeResponse: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
-}
-
-/// The paths of `raftoral.ShardJobService`.
-public enum ShardJobServicePath {
-    public static let syncBatchPart = "/raftoral.ShardJobService/SyncBatchPart"
-    public static let examineRelative = "/raftoral.ShardJobService/ExamineRelative"
-    public static let resetRelative = "/raftoral.ShardJobService/ResetRelative"
 }
 
 extension SyncBatchPartRequest: MethodRequest {

@@ -6,6 +6,7 @@ import RaftoralCMessages
 import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
+@_exported import RaftoralCoreMessages
 
 /// The content of a page token of a spread namespace.
 public struct ShardCursors: WireMessage {
@@ -454,13 +455,6 @@ extension BlockedRun: ProtobufMessage {
         if !self.runUUID.isEmpty { writer.text(2, self.runUUID) }
         if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
-}
-
-/// The paths of `raftoral.ShardListService`.
-public enum ShardListServicePath {
-    public static let listShard = "/raftoral.ShardListService/ListShard"
-    public static let getStuckChildren = "/raftoral.ShardListService/GetStuckChildren"
-    public static let getBlockedRuns = "/raftoral.ShardListService/GetBlockedRuns"
 }
 
 extension ListShardRequest: MethodRequest {

@@ -6,6 +6,7 @@ import RaftoralCMessages
 import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
+@_exported import RaftoralCoreMessages
 
 /// Messages in any order.
 public struct DeliverMessagesRequest: WireMessage {
@@ -366,15 +367,6 @@ extension FindObjectIDsResponse: ProtobufMessage {
     public func write(to writer: inout FieldWriter) {
         if self.hasOrdinaryRuns { writer.varint(1, self.hasOrdinaryRuns ? 1 : 0) }
     }
-}
-
-/// The paths of `raftoral.MessageService`.
-public enum MessageServicePath {
-    public static let deliverMessages = "/raftoral.MessageService/DeliverMessages"
-    public static let confirmAnswers = "/raftoral.MessageService/ConfirmAnswers"
-    public static let findLastRuns = "/raftoral.MessageService/FindLastRuns"
-    public static let findPartners = "/raftoral.MessageService/FindPartners"
-    public static let findObjectIDs = "/raftoral.MessageService/FindObjectIDs"
 }
 
 extension DeliverMessagesRequest: MethodRequest {

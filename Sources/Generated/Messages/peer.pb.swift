@@ -6,6 +6,7 @@ import RaftoralCMessages
 import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
+@_exported import RaftoralCoreMessages
 
 extension Entry: ProtobufMapped {
     public typealias Raw = Raftoral__Peer__Entry

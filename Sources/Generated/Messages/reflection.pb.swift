@@ -6,6 +6,7 @@ import RaftoralCMessages
 import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
+@_exported import RaftoralCoreMessages
 
 public struct ServerReflectionRequest: WireMessage {
     public var host: String
@@ -345,9 +346,4 @@ extension ErrorResponse: ProtobufMessage {
         if !self.errorMessage.isEmpty { writer.text(2, self.errorMessage) }
         if self.errorCode != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.errorCode)) }
     }
-}
-
-/// The paths of `grpc.reflection.v1.ServerReflection`.
-public enum ServerReflectionPath {
-    public static let serverReflectionInfo = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
 }

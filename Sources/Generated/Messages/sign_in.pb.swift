@@ -6,6 +6,7 @@ import RaftoralCMessages
 import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
+@_exported import RaftoralCoreMessages
 
 public struct GetSignInRequest: WireMessage {
     public init() {
@@ -359,14 +360,6 @@ extension SignOutResponse: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
-}
-
-/// The paths of `raftoral.SignInService`.
-public enum SignInServicePath {
-    public static let getSignIn = "/raftoral.SignInService/GetSignIn"
-    public static let beginSignIn = "/raftoral.SignInService/BeginSignIn"
-    public static let finishSignIn = "/raftoral.SignInService/FinishSignIn"
-    public static let signOut = "/raftoral.SignInService/SignOut"
 }
 
 extension GetSignInRequest: MethodRequest {

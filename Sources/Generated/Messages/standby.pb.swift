@@ -6,6 +6,7 @@ import RaftoralCMessages
 import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
+@_exported import RaftoralCoreMessages
 
 public enum StandbyPhase: ProtobufEnum {
     /// It has not reached the end of the archive since its start, or it loads an image.
@@ -246,12 +247,6 @@ extension DetachStandbyRequest: ProtobufMessage {
         if self.appliedIndex.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.appliedIndex.rawValue)) }
         if !self.successor.isEmpty { writer.bytes(1, self.successor) }
     }
-}
-
-/// The paths of `raftoral.StandbyService`.
-public enum StandbyServicePath {
-    public static let describeStandby = "/raftoral.StandbyService/DescribeStandby"
-    public static let detachStandby = "/raftoral.StandbyService/DetachStandby"
 }
 
 extension DescribeStandbyRequest: MethodRequest {

@@ -6,6 +6,7 @@ import RaftoralCMessages
 import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
+@_exported import RaftoralCoreMessages
 
 /// Group 0: who is in the cluster.
 public enum MembershipCommand: WireMessage {

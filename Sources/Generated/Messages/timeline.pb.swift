@@ -6,6 +6,7 @@ import RaftoralCMessages
 import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
+@_exported import RaftoralCoreMessages
 
 public struct GetTimelineRequest: WireMessage {
     public var namespace: String
@@ -384,11 +385,6 @@ extension MapItem: ProtobufMessage {
         if !self.status.isEmpty { writer.text(2, self.status) }
         if !self.title.isEmpty { writer.text(1, self.title) }
     }
-}
-
-/// The paths of `raftoral.TimelineService`.
-public enum TimelineServicePath {
-    public static let getTimeline = "/raftoral.TimelineService/GetTimeline"
 }
 
 extension GetTimelineRequest: MethodRequest {

@@ -6,6 +6,7 @@ import RaftoralCMessages
 import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
+@_exported import RaftoralCoreMessages
 
 public enum KeyRole: ProtobufEnum {
     case unspecified
@@ -1739,23 +1740,6 @@ extension ImportSettingResponse: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
-}
-
-/// The paths of `raftoral.ImportService`.
-public enum ImportServicePath {
-    public static let checkRuns = "/raftoral.ImportService/CheckRuns"
-    public static let beginImport = "/raftoral.ImportService/BeginImport"
-    public static let getImport = "/raftoral.ImportService/GetImport"
-    public static let updateImport = "/raftoral.ImportService/UpdateImport"
-    public static let setGate = "/raftoral.ImportService/SetGate"
-    public static let importRuns = "/raftoral.ImportService/ImportRuns"
-    public static let markRuns = "/raftoral.ImportService/MarkRuns"
-    public static let listHeldRuns = "/raftoral.ImportService/ListHeldRuns"
-    public static let resolveHeldRuns = "/raftoral.ImportService/ResolveHeldRuns"
-    public static let uploadRun = "/raftoral.ImportService/UploadRun"
-    public static let checkSchedule = "/raftoral.ImportService/CheckSchedule"
-    public static let importSchedule = "/raftoral.ImportService/ImportSchedule"
-    public static let importVersionQueue = "/raftoral.ImportService/ImportVersionQueue"
 }
 
 extension CheckRunsRequest: MethodRequest {

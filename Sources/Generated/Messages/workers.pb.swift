@@ -6,6 +6,7 @@ import RaftoralCMessages
 import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
+@_exported import RaftoralCoreMessages
 
 public enum WorkerState: ProtobufEnum {
     case unspecified

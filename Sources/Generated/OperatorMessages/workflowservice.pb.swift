@@ -2706,45 +2706,9 @@ extension Temporal.DescribeWorkerDeploymentVersionRequest: MethodRequest {
     package var requestedNamespace: String { namespace }
 }
 
-extension Temporal.CreateScheduleRequest: MethodRequest {
-    package typealias Answer = Temporal.CreateScheduleResponse
-    package static var methodPath: String { TemporalWorkflowServicePath.createSchedule }
-    package var requestedNamespace: String { namespace }
-}
-
-extension Temporal.DescribeScheduleRequest: MethodRequest {
-    package typealias Answer = Temporal.DescribeScheduleResponse
-    package static var methodPath: String { TemporalWorkflowServicePath.describeSchedule }
-    package var requestedNamespace: String { namespace }
-}
-
-extension Temporal.UpdateScheduleRequest: MethodRequest {
-    package typealias Answer = Temporal.UpdateScheduleResponse
-    package static var methodPath: String { TemporalWorkflowServicePath.updateSchedule }
-    package var requestedNamespace: String { namespace }
-}
-
-extension Temporal.PatchScheduleRequest: MethodRequest {
-    package typealias Answer = Temporal.PatchScheduleResponse
-    package static var methodPath: String { TemporalWorkflowServicePath.patchSchedule }
-    package var requestedNamespace: String { namespace }
-}
-
 extension Temporal.ListScheduleMatchingTimesRequest: MethodRequest {
     package typealias Answer = Temporal.ListScheduleMatchingTimesResponse
     package static var methodPath: String { TemporalWorkflowServicePath.listScheduleMatchingTimes }
-    package var requestedNamespace: String { namespace }
-}
-
-extension Temporal.DeleteScheduleRequest: MethodRequest {
-    package typealias Answer = Temporal.DeleteScheduleResponse
-    package static var methodPath: String { TemporalWorkflowServicePath.deleteSchedule }
-    package var requestedNamespace: String { namespace }
-}
-
-extension Temporal.ListSchedulesRequest: MethodRequest {
-    package typealias Answer = Temporal.ListSchedulesResponse
-    package static var methodPath: String { TemporalWorkflowServicePath.listSchedules }
     package var requestedNamespace: String { namespace }
 }
 

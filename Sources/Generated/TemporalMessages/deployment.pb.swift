@@ -5,6 +5,7 @@ import RaftoralBase
 import RaftoralCProtobuf
 import RaftoralCTemporalMessages
 import RaftoralProtobuf
+@_exported import RaftoralCoreTemporalMessages
 
 extension Temporal {
     public struct WorkerDeploymentOptions: ComparedByEncoding {

@@ -5,6 +5,7 @@ import RaftoralBase
 import RaftoralCProtobuf
 import RaftoralCTemporalMessages
 import RaftoralProtobuf
+@_exported import RaftoralCoreTemporalMessages
 
 extension Temporal {
     /// What a worker reports is passed on as it came. Read are the fields that decide about retries.

@@ -5,48 +5,7 @@ import RaftoralBase
 import RaftoralCProtobuf
 import RaftoralCTemporalMessages
 import RaftoralProtobuf
-
-extension Temporal {
-    public struct TaskQueue: ComparedByEncoding {
-        public var name: String
-        public var kind: Temporal.TaskQueueKind
-        public var normalName: String
-
-        public init(name: String = "", kind: Temporal.TaskQueueKind = .unspecified, normalName: String = "") {
-            self.name = name
-            self.kind = kind
-            self.normalName = normalName
-        }
-    }
-}
-
-extension Temporal.TaskQueue: ProtobufMessage {
-    public typealias Raw = Temporal__Api__Taskqueue__V1__TaskQueue
-    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__task_queue__init(raw) }
-    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.TaskQueue" }
-    public static func unpack(
-        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
-    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__task_queue__unpack(allocator, bytes.count, bytes.baseAddress) }
-
-    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
-        self = try FieldReader.decode(bytes)
-    }
-    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
-
-    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init(
-            name: try FieldReader.text(raw.pointee.name, "temporal.api.taskqueue.v1.TaskQueue.name"),
-            kind: Temporal.TaskQueueKind(rawValue: Int32(truncatingIfNeeded: raw.pointee.kind.rawValue)),
-            normalName: try FieldReader.text(raw.pointee.normal_name, "temporal.api.taskqueue.v1.TaskQueue.normal_name"))
-    }
-
-    @_effects(releasenone)
-    public func write(to writer: inout FieldWriter) {
-        if !self.normalName.isEmpty { writer.text(3, self.normalName) }
-        if self.kind.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.kind.rawValue)) }
-        if !self.name.isEmpty { writer.text(1, self.name) }
-    }
-}
+@_exported import RaftoralCoreTemporalMessages
 
 extension Temporal {
     public struct TaskQueueMetadata: ComparedByEncoding {
@@ -117,40 +76,6 @@ extension Temporal.StickyExecutionAttributes: ProtobufMessage {
     public func write(to writer: inout FieldWriter) {
         if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if let value = self.workerTaskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
-    }
-}
-
-extension Temporal {
-    public struct PollerScalingDecision: ComparedByEncoding {
-        public var pollRequestDeltaSuggestion: Int32
-
-        public init(pollRequestDeltaSuggestion: Int32 = 0) {
-            self.pollRequestDeltaSuggestion = pollRequestDeltaSuggestion
-        }
-    }
-}
-
-extension Temporal.PollerScalingDecision: ProtobufMessage {
-    public typealias Raw = Temporal__Api__Taskqueue__V1__PollerScalingDecision
-    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__poller_scaling_decision__init(raw) }
-    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.PollerScalingDecision" }
-    public static func unpack(
-        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
-    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__poller_scaling_decision__unpack(allocator, bytes.count, bytes.baseAddress) }
-
-    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
-        self = try FieldReader.decode(bytes)
-    }
-    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
-
-    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init(
-            pollRequestDeltaSuggestion: raw.pointee.poll_request_delta_suggestion)
-    }
-
-    @_effects(releasenone)
-    public func write(to writer: inout FieldWriter) {
-        if self.pollRequestDeltaSuggestion != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.pollRequestDeltaSuggestion)) }
     }
 }
 

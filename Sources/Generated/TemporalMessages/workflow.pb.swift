@@ -5,6 +5,7 @@ import RaftoralBase
 import RaftoralCProtobuf
 import RaftoralCTemporalMessages
 import RaftoralProtobuf
+@_exported import RaftoralCoreTemporalMessages
 
 extension Temporal.VersioningOverride {
     public enum PinnedOverrideBehavior: ProtobufEnum {
@@ -534,48 +535,6 @@ extension Temporal.PostResetOperation.UpdateWorkflowOptions: ProtobufMapped {
 }
 
 extension Temporal {
-    public struct OnConflictOptions: ComparedByEncoding {
-        public var attachRequestID: Bool
-        public var attachLinks: Bool
-        public var attachCompletionCallbacks: Bool
-
-        public init(attachRequestID: Bool = false, attachLinks: Bool = false, attachCompletionCallbacks: Bool = false) {
-            self.attachRequestID = attachRequestID
-            self.attachLinks = attachLinks
-            self.attachCompletionCallbacks = attachCompletionCallbacks
-        }
-    }
-}
-
-extension Temporal.OnConflictOptions: ProtobufMessage {
-    public typealias Raw = Temporal__Api__Workflow__V1__OnConflictOptions
-    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__on_conflict_options__init(raw) }
-    public static var protobufName: StaticString { "temporal.api.workflow.v1.OnConflictOptions" }
-    public static func unpack(
-        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
-    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__on_conflict_options__unpack(allocator, bytes.count, bytes.baseAddress) }
-
-    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
-        self = try FieldReader.decode(bytes)
-    }
-    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
-
-    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init(
-            attachRequestID: raw.pointee.attach_request_id != 0,
-            attachLinks: raw.pointee.attach_links != 0,
-            attachCompletionCallbacks: raw.pointee.attach_completion_callbacks != 0)
-    }
-
-    @_effects(releasenone)
-    public func write(to writer: inout FieldWriter) {
-        if self.attachLinks { writer.varint(3, self.attachLinks ? 1 : 0) }
-        if self.attachCompletionCallbacks { writer.varint(2, self.attachCompletionCallbacks ? 1 : 0) }
-        if self.attachRequestID { writer.varint(1, self.attachRequestID ? 1 : 0) }
-    }
-}
-
-extension Temporal {
     public struct ResetPoints: ComparedByEncoding {
         public var points: [Temporal.ResetPointInfo]
 
@@ -656,100 +615,5 @@ extension Temporal.ResetPointInfo: ProtobufMessage {
         if let value = self.createTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
         if self.firstWorkflowTaskCompletedID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.firstWorkflowTaskCompletedID)) }
         if !self.runID.isEmpty { writer.text(2, self.runID) }
-    }
-}
-
-extension Temporal {
-    /// What a schedule starts.
-    public struct NewWorkflowExecutionInfo: ComparedByEncoding {
-        public var workflowID: String
-        public var workflowType: Optional<Temporal.WorkflowType>
-        public var taskQueue: Optional<Temporal.TaskQueue>
-        public var input: [UInt8]
-        public var workflowExecutionTimeout: Optional<Temporal.Duration>
-        public var workflowRunTimeout: Optional<Temporal.Duration>
-        public var workflowTaskTimeout: Optional<Temporal.Duration>
-        public var workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy
-        public var retryPolicy: Optional<Temporal.RetryPolicy>
-        public var cronSchedule: String
-        public var memo: Optional<Temporal.Memo>
-        public var searchAttributes: Optional<Temporal.SearchAttributes>
-        public var header: Optional<[UInt8]>
-        public var userMetadata: [UInt8]
-        public var priority: [UInt8]
-        public var versioningOverride: [UInt8]
-
-        public init(workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8]? = nil, userMetadata: [UInt8] = [], priority: [UInt8] = [], versioningOverride: [UInt8] = []) {
-            self.workflowID = workflowID
-            self.workflowType = workflowType
-            self.taskQueue = taskQueue
-            self.input = input
-            self.workflowExecutionTimeout = workflowExecutionTimeout
-            self.workflowRunTimeout = workflowRunTimeout
-            self.workflowTaskTimeout = workflowTaskTimeout
-            self.workflowIDReusePolicy = workflowIDReusePolicy
-            self.retryPolicy = retryPolicy
-            self.cronSchedule = cronSchedule
-            self.memo = memo
-            self.searchAttributes = searchAttributes
-            self.header = header
-            self.userMetadata = userMetadata
-            self.priority = priority
-            self.versioningOverride = versioningOverride
-        }
-    }
-}
-
-extension Temporal.NewWorkflowExecutionInfo: ProtobufMessage {
-    public typealias Raw = Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo
-    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__new_workflow_execution_info__init(raw) }
-    public static var protobufName: StaticString { "temporal.api.workflow.v1.NewWorkflowExecutionInfo" }
-    public static func unpack(
-        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
-    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__new_workflow_execution_info__unpack(allocator, bytes.count, bytes.baseAddress) }
-
-    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
-        self = try FieldReader.decode(bytes)
-    }
-    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
-
-    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init(
-            workflowID: try FieldReader.text(raw.pointee.workflow_id, "temporal.api.workflow.v1.NewWorkflowExecutionInfo.workflow_id"),
-            workflowType: try FieldReader.message(raw.pointee.workflow_type),
-            taskQueue: try FieldReader.message(raw.pointee.task_queue),
-            input: FieldReader.bytes(raw.pointee.input),
-            workflowExecutionTimeout: try FieldReader.message(raw.pointee.workflow_execution_timeout),
-            workflowRunTimeout: try FieldReader.message(raw.pointee.workflow_run_timeout),
-            workflowTaskTimeout: try FieldReader.message(raw.pointee.workflow_task_timeout),
-            workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.workflow_id_reuse_policy.rawValue)),
-            retryPolicy: try FieldReader.message(raw.pointee.retry_policy),
-            cronSchedule: try FieldReader.text(raw.pointee.cron_schedule, "temporal.api.workflow.v1.NewWorkflowExecutionInfo.cron_schedule"),
-            memo: try FieldReader.message(raw.pointee.memo),
-            searchAttributes: try FieldReader.message(raw.pointee.search_attributes),
-            header: raw.pointee._header_case.rawValue == 13 ? FieldReader.bytes(raw.pointee.header) : nil,
-            userMetadata: FieldReader.bytes(raw.pointee.user_metadata),
-            priority: FieldReader.bytes(raw.pointee.priority),
-            versioningOverride: FieldReader.bytes(raw.pointee.versioning_override))
-    }
-
-    @_effects(releasenone)
-    public func write(to writer: inout FieldWriter) {
-        if !self.priority.isEmpty { writer.bytes(16, self.priority) }
-        if !self.versioningOverride.isEmpty { writer.bytes(15, self.versioningOverride) }
-        if !self.userMetadata.isEmpty { writer.bytes(14, self.userMetadata) }
-        if let value = self.header { writer.bytes(13, value) }
-        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
-        if let value = self.memo { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
-        if !self.cronSchedule.isEmpty { writer.text(10, self.cronSchedule) }
-        if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
-        if self.workflowIDReusePolicy.rawValue != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.workflowIDReusePolicy.rawValue)) }
-        if let value = self.workflowTaskTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
-        if let value = self.workflowRunTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
-        if let value = self.workflowExecutionTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
-        if !self.input.isEmpty { writer.bytes(4, self.input) }
-        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
-        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
-        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }

@@ -1,4 +1,4 @@
-import Glibc
+import RaftoralLibC
 
 /// Why a URL, a pattern or a header cannot be used, or why a call has no response.
 package struct OutsideFailure: Error, Equatable, Sendable, CustomStringConvertible {

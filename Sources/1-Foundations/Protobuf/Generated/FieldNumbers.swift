@@ -272,6 +272,30 @@ public enum EventField {
     @inlinable public static var activityTaskScheduledEventAttributes: UInt64 { 15 }
     @inlinable public static var timerStartedEventAttributes: UInt64 { 20 }
     @inlinable public static var markerRecordedEventAttributes: UInt64 { 25 }
+    @inlinable public static var workflowExecutionStartedEventAttributes: UInt64 { 6 }
+    @inlinable public static var workflowExecutionSignaledEventAttributes: UInt64 { 26 }
+    @inlinable public static var workflowExecutionUpdateAcceptedEventAttributes: UInt64 { 46 }
+}
+
+/// Numbers of the fields of `temporal.api.history.v1.WorkflowExecutionStartedEventAttributes`.
+public enum RunStartField {
+    @inlinable public static var workflowType: UInt64 { 1 }
+    @inlinable public static var input: UInt64 { 6 }
+    @inlinable public static var continuedExecutionRunID: UInt64 { 10 }
+    @inlinable public static var firstExecutionRunID: UInt64 { 16 }
+}
+
+/// Numbers of the fields of `temporal.api.history.v1.WorkflowExecutionSignaledEventAttributes`.
+public enum ReceivedSignalField {
+    @inlinable public static var signalName: UInt64 { 1 }
+    @inlinable public static var input: UInt64 { 2 }
+    @inlinable public static var requestID: UInt64 { 7 }
+}
+
+/// Numbers of the fields of `temporal.api.history.v1.WorkflowExecutionUpdateAcceptedEventAttributes`.
+public enum AcceptedUpdateField {
+    @inlinable public static var protocolInstanceID: UInt64 { 1 }
+    @inlinable public static var acceptedRequest: UInt64 { 4 }
 }
 
 /// Numbers of the fields of `temporal.api.history.v1.ActivityTaskScheduledEventAttributes`.

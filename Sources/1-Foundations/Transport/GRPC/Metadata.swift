@@ -1,3 +1,5 @@
+import RaftoralBase
+
 /// The key-value pairs that travel with a call: ordered, a name may occur more than once.
 ///
 /// Names are lower-case. A name that ends in `-bin` holds bytes, any other printable ASCII text.
@@ -160,5 +162,14 @@ struct CapturedMetadata {
                 index = value + valueCount
             }
         }
+    }
+}
+
+extension Metadata {
+    /// As callers send it along.
+    public init(_ trace: TraceContext) {
+        self.init()
+        add(TraceContext.traceparentName, trace.traceparent)
+        if !trace.tracestate.isEmpty { add(TraceContext.tracestateName, trace.tracestate) }
     }
 }

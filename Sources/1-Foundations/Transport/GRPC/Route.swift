@@ -1,5 +1,5 @@
-import Glibc
 import RaftoralBase
+import RaftoralLibC
 
 /// How the calls of one path differ from those of others.
 package struct RoutePolicy {

@@ -1,5 +1,5 @@
 import RaftoralCNGHTTP2
-import Glibc
+import RaftoralLibC
 
 /// Header fields that never change, laid out once for nghttp2, which neither copies nor frees them.
 struct StaticHeaderFields: @unchecked Sendable {

@@ -1,6 +1,6 @@
-import RaftoralCNGHTTP2
-import Glibc
 import RaftoralBase
+import RaftoralCNGHTTP2
+import RaftoralLibC
 
 /// The memory of nghttp2's sessions. What a stream and its frames need is asked for and given back with every request, and
 /// always in the same few sizes: it is kept here for the next one instead of going through the system's allocator.
@@ -27,7 +27,7 @@ final class SessionMemory {
         for index in 0..<Self.classCount {
             while let first = free[index] {
                 free[index] = first.load(as: UnsafeMutableRawPointer?.self)
-                Glibc.free(first - Self.headerByteCount)
+                RaftoralLibC.free(first - Self.headerByteCount)
             }
         }
         free.deallocate()
@@ -59,7 +59,7 @@ final class SessionMemory {
         let index = byteCount / Self.classByteCount - 1
         guard index < Self.classCount, byteCount % Self.classByteCount == 0,
             keptByteCount + byteCount <= keptByteCountMax
-        else { return Glibc.free(start - Self.headerByteCount) }
+        else { return RaftoralLibC.free(start - Self.headerByteCount) }
         start.storeBytes(of: free[index], as: UnsafeMutableRawPointer?.self)
         free[index] = start
         keptByteCount += byteCount

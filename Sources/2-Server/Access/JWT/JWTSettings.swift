@@ -122,7 +122,7 @@ public struct JWTSettings: Sendable, Equatable {
     /// Reads `keySetFile`, if there is one. Blocks.
     package func loadKeys(from disk: any Disk) throws(SecurityFailure) -> KeySet? {
         guard let keySetFile else { return nil }
-        let text = try SecurityFiles.text(keySetFile, disk).text
+        let text = try SecurityFile.text(keySetFile, disk).text
         do throws(SecurityFailure) {
             let keys = try KeySet(json: Array(text.utf8))
             if let problem = keys.problem { throw SecurityFailure(description: problem) }

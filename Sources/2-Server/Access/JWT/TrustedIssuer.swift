@@ -25,7 +25,7 @@ package struct TrustedIssuer: Sendable, Equatable {
         func secret(_ path: String?) -> String? {
             guard let path else { return nil }
             do throws(SecurityFailure) {
-                if let first = try SecurityFiles.text(path, disk).lines.first { return first }
+                if let first = try SecurityFile.text(path, disk).lines.first { return first }
                 throw SecurityFailure(description: "\(path) holds no secret")
             } catch { failures.append(error) }
             return nil
@@ -44,7 +44,7 @@ package struct TrustedIssuer: Sendable, Equatable {
 
     private static func authorities(in path: String?, _ disk: any Disk) throws(SecurityFailure) -> [UInt8]? {
         guard let path else { return nil }
-        let pem = try SecurityFiles.pem(SecurityFiles.read(path, disk), of: path)
+        let pem = try SecurityFile.pem(SecurityFile.read(path, disk), of: path)
         guard String(decoding: pem, as: UTF8.self).contains("CERTIFICATE-----") else {
             throw SecurityFailure(description: "--oidc-ca \(path) holds no certificate: save it as PEM")
         }

@@ -1,6 +1,6 @@
 import RaftoralBase
 import RaftoralCluster
-import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralMessages
 
 /// The chains of all groups of one cluster, and the times that they can restore together.

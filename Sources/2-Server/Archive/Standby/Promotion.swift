@@ -1,6 +1,6 @@
 import RaftoralBase
 import RaftoralCluster
-import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralMessages
 
 /// Ends a chain with a seal that names standbys as the new cluster. Tests/Models/fence.pml checks the rules.

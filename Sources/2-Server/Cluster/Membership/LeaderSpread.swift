@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralClusterClient
+import RaftoralClusterViews
 
 /// Spreads the leaders of several workflow groups over the zones.
 ///

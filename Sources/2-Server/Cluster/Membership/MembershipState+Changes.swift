@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralMessages
 
 // How the commands of group 0 change the workflow groups. Each may be applied late, and more than once.

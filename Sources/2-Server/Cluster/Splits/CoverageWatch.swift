@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralMessages
 
 /// Reports the hashes that no group claims, or two. Groups that continue from different times may disagree about a namespace.

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralMessages
 import RaftoralRaft
 

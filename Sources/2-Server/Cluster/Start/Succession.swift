@@ -1,6 +1,6 @@
 import RaftoralBase
-import RaftoralClusterClient
-import RaftoralClusterClient
+import RaftoralClusterViews
+import RaftoralClusterViews
 import RaftoralMessages
 import RaftoralRaft
 import RaftoralStorage

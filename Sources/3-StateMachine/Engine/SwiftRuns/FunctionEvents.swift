@@ -17,34 +17,6 @@ import RaftoralTemporalMessages
 // The marks of a call are `"call":[ANCHOR,TRAITS,KEY NUMBER]` at the end of `place`, and the detail `id`. A name with marks is
 // `POSITION-EPOCH-ANCHOR-TRAITS-LENGTH/KEY/ID`, where LENGTH counts the bytes of the key.
 
-extension Payload {
-    /// `temporal.api.common.v1.Payloads` with this one alone.
-    package var list: [UInt8] { FieldWriter.encode { write(to: &$0) } }
-
-    fileprivate func write(to list: inout FieldWriter) {
-        list.field(PayloadsField.payloads) { payload in
-            payload.field(PayloadField.data) { $0.write(data) }
-            if encoding == Self.jsonEncoding { return payload.writeJSONMetadata() }
-            payload.field(PayloadField.metadata) { entry in
-                entry.field(MapEntryField.value) { $0.write(encoding) }
-                entry.field(MapEntryField.key) { $0.write(literal: "encoding") }
-            }
-        }
-    }
-
-    /// The first one; nil when there is none.
-    package init?(list: [UInt8]) {
-        guard let first = (try? Temporal.Payloads(decoding: list))?.payloads.first else { return nil }
-        self.init(first)
-    }
-
-    package init(_ payload: Temporal.Payload) {
-        let encoding = String(decoding: payload.metadata["encoding"] ?? [], as: UTF8.self)
-        // As SDKs write that there is no value.
-        self = encoding == "binary/null" ? .null : Payload(encoding: encoding, data: payload.data)
-    }
-}
-
 extension HistoryEvent {
     /// Adds the event that says it; of a timer, that of its start.
     func append(to history: inout [UInt8], eventID: Int64) {
@@ -70,7 +42,7 @@ extension HistoryEvent {
     private func writeMarker(to marker: inout FieldWriter) {
         if let value {
             marker.field(MarkerField.details) { entry in
-                entry.field(MapEntryField.value) { value.write(to: &$0) }
+                entry.field(MapEntryField.value) { value.writeList(to: &$0) }
                 entry.field(MapEntryField.key) { $0.write(literal: "result") }
             }
         }
@@ -228,17 +200,9 @@ extension FieldWriter {
     fileprivate mutating func writeDetail(_ name: String, _ text: String) {
         field(MarkerField.details) { entry in
             entry.field(MapEntryField.value) {
-                Payload(encoding: "binary/plain", data: Array(text.utf8)).write(to: &$0)
+                Payload(encoding: "binary/plain", data: Array(text.utf8)).writeList(to: &$0)
             }
             entry.field(MapEntryField.key) { $0.write(name) }
-        }
-    }
-
-    /// The metadata of a payload whose encoding is `json/plain`.
-    fileprivate mutating func writeJSONMetadata() {
-        field(PayloadField.metadata) { entry in
-            entry.field(MapEntryField.value) { $0.write(literal: "json/plain") }
-            entry.field(MapEntryField.key) { $0.write(literal: "encoding") }
         }
     }
 }

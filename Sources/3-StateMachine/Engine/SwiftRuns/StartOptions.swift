@@ -33,67 +33,13 @@ extension SwiftCommands {
     }
 }
 
-extension RunOptions {
-    /// The fairness key of a Swift workflow.
-    static let fairnessKeyByteCountMax = 64
-
-    fileprivate var priority: Temporal.Priority {
-        get throws(CommandRejection) {
-            guard priorityKey >= 0 else { throw .invalid("the priority key is negative: 1 is the most urgent one") }
-            guard fairnessKey.utf8.count <= Self.fairnessKeyByteCountMax else {
-                throw .invalid("the fairness key has more than \(Self.fairnessKeyByteCountMax) bytes")
-            }
-            guard fairnessWeight >= 0, fairnessWeight.isFinite else {
-                throw .invalid("the fairness weight is no positive number")
-            }
-            return .init(priorityKey: priorityKey, fairnessKey: fairnessKey, fairnessWeight: fairnessWeight)
-        }
-    }
-}
-
 extension Temporal.StartWorkflowExecutionRequest {
     package mutating func add(_ options: RunOptions, _ rules: Rules) throws(CommandRejection) {
-        func limit(_ milliseconds: UInt64) -> Temporal.Duration? {
-            .init(limit: Temporal.Duration(milliseconds: Int64(clamping: milliseconds)).milliseconds)
-        }
-        workflowExecutionTimeout = limit(options.timeoutMilliseconds)
-        workflowRunTimeout = limit(options.runTimeoutMilliseconds)
-        workflowStartDelay = limit(options.delayMilliseconds)
-        switch options.idReuse {
-        case .unspecified: workflowIDReusePolicy = rules.runsIDsOnce ? .unspecified : .allowDuplicate
-        case .allow where rules.runsIDsOnce: workflowIDReusePolicy = .allowDuplicate
-        case .allow: throw .invalid("id_reuse has the unknown value \(options.idReuse.rawValue)")
-        case .unlessCompleted: workflowIDReusePolicy = .allowDuplicateFailedOnly
-        case .reject: workflowIDReusePolicy = .rejectDuplicate
-        case .unrecognized(let number): throw .invalid("id_reuse has the unknown value \(number)")
-        }
-        switch options.idConflict {
-        case .fail: workflowIDConflictPolicy = rules.runsIDsOnce ? .unspecified : .fail
-        case .useExisting: workflowIDConflictPolicy = .useExisting
-        case .terminateExisting: workflowIDConflictPolicy = .terminateExisting
-        case .unrecognized(let number): throw .invalid("id_conflict has the unknown value \(number)")
-        }
-        if !options.memo.isEmpty { memo = .init(fields: options.memo.mapValues { Temporal.Payload($0).encoded() }) }
-        if !options.searchAttributes.isEmpty {
-            searchAttributes = .init(indexedFields: options.searchAttributes.mapValues { Temporal.Payload($0) })
-        }
-        priority = try options.priority.encoded()
+        try set(options, runsIDsOnce: rules.runsIDsOnce)
         // The input has the limit of Swift workflows.
         var checked = self
         checked.input = []
         if let reason = Validation.start(checked) { throw .invalid(reason) }
-    }
-
-    package func with(signal: String, input signalInput: [UInt8]) -> Temporal.SignalWithStartWorkflowExecutionRequest {
-        .init(
-            namespace: namespace, workflowID: workflowID, workflowType: workflowType, taskQueue: taskQueue,
-            input: input,
-            workflowExecutionTimeout: workflowExecutionTimeout, workflowRunTimeout: workflowRunTimeout,
-            workflowTaskTimeout: workflowTaskTimeout, identity: identity, requestID: requestID,
-            workflowIDReusePolicy: workflowIDReusePolicy, signalName: signal, signalInput: signalInput,
-            retryPolicy: retryPolicy, cronSchedule: cronSchedule, memo: memo, searchAttributes: searchAttributes,
-            header: header, workflowStartDelay: workflowStartDelay, workflowIDConflictPolicy: workflowIDConflictPolicy,
-            userMetadata: userMetadata, priority: priority, versioningOverride: versioningOverride)
     }
 }
 
@@ -136,9 +82,7 @@ extension Execution {
     }
 
     /// Names what clients of the public contract start functions by.
-    public static let functionQueue = "raftoral/functions"
-    /// The header by which such a start names a version, in a JSON string. Without it, the start gets the highest one.
-    package static let versionHeader = "raftoral-version"
+    public static let functionQueue = SwiftStart.taskQueue
 
     /// As `function`, with the records, which an ended run does not keep. Precondition: the history of such a run is whole.
     public var wholeFunction: WorkflowRun? {
@@ -156,11 +100,5 @@ extension Execution {
         copy.state.function = FunctionState()
         for id in isRunning ? [1] : [1, history.count] { if let event = history.event(id) { copy.swift.follow(event) } }
         return copy.function
-    }
-}
-
-extension Temporal.Payload {
-    init(_ payload: RaftoralBase.Payload) {
-        self.init(metadata: ["encoding": Array(payload.encoding.utf8)], data: payload.data)
     }
 }

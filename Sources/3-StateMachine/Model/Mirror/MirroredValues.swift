@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 
 // The parts of a run as messages, and back. `MirrorTests` fails for a field of a run that is missing here.
 

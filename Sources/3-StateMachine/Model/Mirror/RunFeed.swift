@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 
 /// What a worker has to know of a run besides its `WorkflowRun`.
 package struct RunConditions: Equatable, Sendable {

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 
 /// The worker's end of a mirror: a `WorkflowRun` that follows the deltas of a `RunFeed`.
 ///

@@ -1,6 +1,6 @@
 import RaftoralBase
 import RaftoralCluster
-import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 import RaftoralModel
 
 /// Holds the new calls of an execution until its code has made all recorded ones, so that changed code stalls without an effect.

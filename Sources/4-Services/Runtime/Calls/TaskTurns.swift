@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 import RaftoralModel
 
 /// Gives a race the same winner in each replay, although its tasks await what is no part of the run.

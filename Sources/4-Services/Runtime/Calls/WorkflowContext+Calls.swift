@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 import RaftoralModel
 
 // The way of each call of the context: it enters the execution, claims a position, does its work unless that is recorded, and

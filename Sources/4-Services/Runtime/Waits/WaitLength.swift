@@ -1,6 +1,6 @@
 import FoundationEssentials
 import RaftoralBase
-import RaftoralMessages
+import RaftoralCoreMessages
 import RaftoralModel
 
 /// When a wait for a time or a message ends by itself.

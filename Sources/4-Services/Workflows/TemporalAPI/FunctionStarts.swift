@@ -1,5 +1,6 @@
 import RaftoralEngine
 import RaftoralEngineMessages
+import RaftoralModel
 import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTemporalMessages
@@ -15,7 +16,7 @@ extension TemporalService {
             return nil
         }
         let type = start.request.workflowType.name
-        let asked = HeaderFields(start.request.header)[Execution.versionHeader].map {
+        let asked = HeaderFields(start.request.header)[SwiftStart.versionHeader].map {
             UInt32($0.dropFirst().dropLast()) ?? 0
         }
         let function = function(type, version: asked, call)

@@ -3,7 +3,7 @@ import RaftoralArchive
 import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
-import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralMessages
 import RaftoralReactor
 

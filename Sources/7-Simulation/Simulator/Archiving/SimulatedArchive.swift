@@ -1,7 +1,7 @@
 import RaftoralArchive
 import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
-import RaftoralClusterClient
+import RaftoralClusterViews
 @_spi(Simulation) import RaftoralNode
 
 /// The bucket of a simulation, the archivers that write to it, and the checks of what it holds.

@@ -1,7 +1,7 @@
 import RaftoralArchive
 import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
-import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralMessages
 
 /// What a `Failover` does besides when the old cluster has several groups.

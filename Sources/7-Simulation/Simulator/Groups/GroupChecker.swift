@@ -1,6 +1,6 @@
 import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
-import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralWorkflows

@@ -1,6 +1,6 @@
 import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
-import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralMessages
 @_spi(Simulation) import RaftoralNode
 import RaftoralStorage

@@ -1,6 +1,7 @@
 import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
 import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralMessages
 import RaftoralProtobuf
 

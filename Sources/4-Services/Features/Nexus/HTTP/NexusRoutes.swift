@@ -1,6 +1,7 @@
 import RaftoralInnerLoops
 import RaftoralBase
 import RaftoralClusterClient
+import RaftoralClusterViews
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages

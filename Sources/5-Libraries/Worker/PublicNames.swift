@@ -1,0 +1,2 @@
+// `import RaftoralWorker` brings all of the client, too.
+@_exported import RaftoralClient

@@ -12,7 +12,32 @@ private struct Hours: Workflow {
     }
 }
 
+/// Starts a child that begins after a day, and awaits another one.
+private struct Tomorrow: Workflow {
+    func run(_ input: Void, _ context: Context<Self>) async throws -> String {
+        let options = StartOptions(delay: .seconds(86_400))
+        try await context.startChild(Hours.self, 1, id: "\(context.workflowID)/started", options: options)
+        return try await context.child(Hours.self, 1, id: "\(context.workflowID)/awaited", options: options)
+    }
+}
+
 final class StartOptionTests: XCTestCase {
+    func testAChildBeginsAfterItsDelayUnlessItIsCancelled() async throws {
+        try await withTestCluster(Tomorrow(), Hours()) { cluster, time in
+            let patient = try await cluster.start(Tomorrow.self, id: "patient")
+            let cancelled = try await cluster.start(Tomorrow.self, id: "cancelled")
+            let started = cluster.workflow(Hours.self, id: "cancelled/started")
+            try await time.advance(by: .seconds(80_000))
+            try await cancelled.cancel()
+            await expectFailure("cancelled") { try await cancelled.result() }
+            expect(try await patient.status, is: .running)
+            expect(try await started.steps, is: [])
+            try await time.advance(by: .seconds(10_100))
+            expect(try await patient.result(), is: "done")
+            expect(try await started.result(), is: "done")
+        }
+    }
+
     func testARequestStartsOneWorkflow() async throws {
         try await withTestCluster(Listener()) { cluster, _ in
             for options in [StartOptions(), StartOptions(timeout: .seconds(60))] {

@@ -4,7 +4,7 @@ import RaftoralCoreMessages
 
 /// How a workflow starts. Runs that continue it as new keep all of this but the delay.
 ///
-/// A child can have all but `delay` and `terminatesRunning`.
+/// A child can have all but `terminatesRunning`.
 public struct StartOptions: Sendable {
     /// Whether a workflow id whose last run has ended may start again.
     public enum IDReuse: Sendable {

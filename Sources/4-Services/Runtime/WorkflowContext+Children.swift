@@ -25,7 +25,7 @@ extension WorkflowContext {
 
     /// As `child(_:_:id:)`, with the options of a start.
     ///
-    /// Throws `StepFailed` if the child times out, or if the cluster refuses an option, such as `delay` or `terminatesRunning`.
+    /// Throws `StepFailed` if the child times out, or if the cluster refuses an option, such as `terminatesRunning`.
     @concurrent
     public func child<C: Workflow>(_ workflow: C.Type, _ input: C.Input, id: String, options: StartOptions) async throws
         -> C.Output

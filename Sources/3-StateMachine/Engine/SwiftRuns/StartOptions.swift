@@ -2,6 +2,7 @@ import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralModel
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 // A start of a Swift workflow with options follows the rules of a start through Temporal's API.
@@ -45,7 +46,7 @@ extension Temporal.StartWorkflowExecutionRequest {
 
 extension Temporal.StartChildWorkflowExecutionCommandAttributes {
     mutating func add(_ options: RunOptions, parent: Execution, _ rules: Rules) throws(CommandRejection) {
-        guard options.delayMilliseconds == 0 else {
+        guard options.delayMilliseconds == 0 || rules.delaysChildren else {
             throw .invalid("a child cannot have a delay: sleep before its start")
         }
         guard options.idConflict == .fail else {
@@ -61,6 +62,9 @@ extension Temporal.StartChildWorkflowExecutionCommandAttributes {
         memo = start.memo
         searchAttributes = start.searchAttributes
         priority = start.priority
+        if let delay = start.workflowStartDelay {
+            header = header.setting(header: SDKName.delayHeader, json: Array("\(delay.milliseconds)".utf8))
+        }
     }
 }
 

@@ -8,7 +8,8 @@ extension SwiftCase {
         code("childOptions") { context, run in
             let failing: [(String, StartOptions)] = [
                 ("late", .init(timeout: .milliseconds(100))), ("lateRun", .init(runTimeout: .milliseconds(100))),
-                ("late", .init(idReuse: .reject)), ("delayed", .init(delay: .seconds(1))),
+                ("late", .init(idReuse: .reject)),
+                ("delayed", .init(timeout: .milliseconds(100), delay: .milliseconds(200))),
                 ("replacing", .init(terminatesRunning: true)), ("negative", .init(priority: .init(key: -1))),
                 ("nested", .init(searchAttributes: ["Customer": ["a": 1]])),
             ]

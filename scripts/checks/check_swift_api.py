@@ -9,9 +9,9 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-# The libraries of Package.swift, without the simulator. `Raftoral` adds the types that PublicNames.swift names, and those of
-# their properties.
-PUBLIC_MODULES = {"Raftoral", "Testing", "Tracing", "Lifecycle"}
+# The libraries of Package.swift, without the simulator. They add the types that their files PublicNames.swift name, and
+# those of their properties.
+PUBLIC_MODULES = {"Raftoral", "Client", "Worker", "Testing", "Tracing", "Lifecycle", "WorkerLifecycle"}
 PUBLIC_LIST = "docs/public-api.txt"
 COMMENT = re.compile(r"(?:^|[ \t])(?://|# ).*", re.MULTILINE)
 MODIFIERS = r"(?:(?:@\w+(?:\([^)\n]*\))?|[a-z]+(?:\(\w+\))?) )*?"
@@ -59,7 +59,7 @@ class Sources:
         self.swift = {path: COMMENT.sub("", text) for path, text in texts.items()}
 
     def public_api(self) -> list[str]:
-        names = self.swift.get(Path("Sources/5-Libraries/Raftoral/PublicNames.swift"), "")
+        names = "".join(code for path, code in self.swift.items() if path.name == "PublicNames.swift")
         waiting = set(re.findall(r"\bRaftoral\w+\.(\w+)", names))
         lines_by_name: dict[str, set[str]] = {}
         for path, code in self.swift.items():

@@ -127,9 +127,17 @@ final class StartOptionTests: XCTestCase {
     func testAListHasAllPages() async throws {
         try await withTestCluster(Listener()) { cluster, _ in
             for number in 0..<230 { _ = try await cluster.start(Listener.self, "", id: "l\(number)") }
+            for size in [-1, 0, 1_001] {
+                await expectFailure("invalidArgument") { try await cluster.workflows().page(size: size) }
+            }
             for filter: WorkflowFilter in ["", "WorkflowType = 'Listener'"] {
                 let ids = try await cluster.workflows(where: filter).reduce(into: []) { $0.append($1.workflowID) }
                 XCTAssertEqual(ids.sorted(), (0..<230).map { "l\($0)" }.sorted())
+                let first = try await cluster.workflows(where: filter).page(size: 200)
+                let last = try await cluster.workflows(where: filter).page(after: first.cursor)
+                XCTAssertEqual((first.runs + last.runs).map(\.workflowID), ids)
+                XCTAssertEqual(first.runs.count, 200)
+                XCTAssertNil(last.cursor)
             }
         }
     }

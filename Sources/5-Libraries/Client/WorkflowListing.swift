@@ -40,6 +40,25 @@ public struct WorkflowListing: AsyncSequence, Sendable {
         return Int(clamping: count.total)
     }
 
+    /// One page, for a list in a user interface. It may have fewer runs than `size`, or none, although others follow.
+    ///
+    /// - Parameters:
+    ///   - size: 1 to 1,000.
+    ///   - cursor: that of the previous page, from the same listing. Nil: the first page.
+    /// - Returns: the runs, and the cursor for the next page, which is nil after the last one.
+    public func page(size: Int = 50, after cursor: String? = nil) async throws(WorkflowCallError) -> (
+        runs: [WorkflowSummary], cursor: String?
+    ) {
+        guard size > 0 else {
+            throw .call(GRPCStatus(.invalidArgument, "the size of a page must be positive, not \(size)"))
+        }
+        var request = request
+        request.pageSize = UInt32(clamping: size)
+        request.pageToken = cursor ?? ""
+        let answer = try await client.listWorkflows(request)
+        return (answer.workflows, answer.nextPageToken.isEmpty ? nil : answer.nextPageToken)
+    }
+
     public struct AsyncIterator: AsyncIteratorProtocol {
         fileprivate let client: any WorkflowClient
         /// For the next page. Nil: there is none.

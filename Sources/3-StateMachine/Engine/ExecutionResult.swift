@@ -28,6 +28,8 @@ public enum ExecutionEffect: Equatable, Sendable {
     case routingChanged(Namespace.Number, queues: [String])
     /// The run waits for a limit, or does so no more.
     case admissionChanged(LogIndex)
+    /// A Swift step waits in a step queue, or does so no more.
+    case queuedStepChanged(LogIndex, position: UInt32)
     /// A run has changed that has Nexus operations or open callbacks to URLs, or has had operations until now.
     case nexusChanged(LogIndex)
     /// A run has changed that has messages for other shards.

@@ -59,7 +59,7 @@ extension CallMarks {
     package var text: String { isEmpty ? "" : "\(anchor)-\(traitBits)-\(keyNumber)" }
 }
 
-/// A step without an outcome that the cluster knows: it has paused, or its owner has announced it.
+/// A step without an outcome that the cluster knows: it has paused, its owner has announced it, or it has asked for a slot.
 package struct OpenStep: Equatable, Sendable {
     package let name: String
     package let call: CallMarks
@@ -68,6 +68,8 @@ package struct OpenStep: Equatable, Sendable {
     package var announcement: UInt32 = 0
     /// The attempt that may have begun; 0: none.
     package var attempt: UInt32 = 0
+    /// Its last request to a step queue.
+    package var slot: StepSlot?
 
     package init(name: String, call: CallMarks, index: LogIndex) {
         self.name = name

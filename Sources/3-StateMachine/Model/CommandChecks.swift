@@ -44,6 +44,7 @@ extension WorkflowLimits {
     package func check(_ next: NextRun) throws(CommandRejection) {
         try require(identifier: next.type, "workflow type of the next run")
         try require(payload: next.input)
+        try require(.identifierByteCount, next.runKey.utf8.count, max: identifierByteCountMax)
         if next.version == 0 { throw .invalid("the next run has the version 0; versions begin with 1") }
     }
 

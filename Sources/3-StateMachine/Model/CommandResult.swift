@@ -111,7 +111,7 @@ public enum Effect: Equatable, Sendable {
     case checkpointRecorded(RunID, position: UInt32)
     /// The run has begun to wait for a time, a signal, an activity or a child.
     case waiting(RunID)
-    /// What the run waits for at the position has come.
+    /// What the run waits for at the position has come, or its step there has news from a step queue.
     case completed(RunID, position: UInt32)
     case ended(RunID)
     /// The named owner has to stop executing the run. `execute` for the new one follows.

@@ -142,7 +142,7 @@ package struct CommandSummary {
         case .returnWorkflowTask, .returnActivity, .reclaimTask, .adoptFunctions, .resetPiece, .raiseLevel,
             .announceQuery, .park, .timeZone, .putEndpoint, .endNexusAttempt, .completeOperation,
             .resendCallbacks,
-            .admit, .endCount, .batchStep, .reportTrouble, .announceCode:
+            .admit, .admitStep, .endCount, .batchStep, .reportTrouble, .announceCode:
             concerns(LogIndex?.none)
         }
     }

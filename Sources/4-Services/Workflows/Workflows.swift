@@ -319,7 +319,7 @@ package final class Workflows: GroupService {
     package var isAtRest: Bool {
         group.isLeader && group.proposalCount == 0 && deadlines.inFlightCount == 0 && runs.loader.isIdle
             && ownership.runtime.isAtRest && timedJobs.allSatisfy { $0.inFlightCount == 0 }
-            && (millisecondsToNextDeadline ?? 1) > 0
+            && (millisecondsToNextDeadline ?? 1) > 0 && dispatcher.timeToNextStep != 0 && !isAdmittingRuns
     }
 
     /// Until time brings something to a workflow; 0: it has. Nil: time alone brings nothing.
@@ -337,9 +337,11 @@ package final class Workflows: GroupService {
 
     package var hasPendingQueries: Bool { !dispatcher.queries.isEmpty }
 
-    /// Whether a run that waits for a slot will get one without any deadline: its queue is being read, or has a rate limit.
+    /// Whether a run or a step that waits for a slot will get one without any deadline, because its queue is being read.
     package var isAdmittingRuns: Bool {
-        dispatcher.queues.values.contains { $0.key.kind == .admission && ($0.arrivals != nil || $0.timer != nil) }
+        dispatcher.queues.values.contains {
+            $0.key.kind.isAdmitted && $0.arrivals != nil || $0.key.kind == .admission && $0.timer != nil
+        }
     }
 
     /// Includes the waits of Swift workflows between attempts. Nil: time alone brings nothing.
@@ -347,12 +349,13 @@ package final class Workflows: GroupService {
         let next = millisecondsToNextJob(or: engine.objects.nextAwaitedMilliseconds).map {
             Nanoseconds.milliseconds(min(UInt64($0), UInt64.max / 1_000_000))
         }
-        return [next, clock.timeToNextDeadline].compactMap { $0 }.min()
+        return [next, clock.timeToNextDeadline, dispatcher.timeToNextStep].compactMap { $0 }.min()
     }
 
     /// Advances the clock and looks for what is due, without waiting for the next tick.
     package func leap(_ duration: Nanoseconds, on clock: WorkflowClock) {
         clock.leap(duration)
+        dispatcher.leap(duration)
         deadlines.advanceDueRuns()
         for job in timedJobs { job.tick() }
     }

@@ -45,7 +45,7 @@ enum DerivedTables {
     private static func keys(of run: Execution) -> [String] {
         let namespace = run.state.namespace
         let slots = run.slot.counted.map { slot, isOfRuns in
-            let kind = slot.isAwaited ? 2 : isOfRuns ? 1 : 0
+            let kind = slot.isAwaited ? (isOfRuns ? 2 : 3) : isOfRuns ? 1 : 0
             return "slot_counts \(namespace) \(kind) \(slot.queue) \(slot.isAwaited ? "" : slot.key)"
         }
         return slots

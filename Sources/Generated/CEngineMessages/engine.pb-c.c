@@ -1375,6 +1375,51 @@ void   raftoral__engine__admit_run__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__admit_run__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__admit_step__init
+                     (Raftoral__Engine__AdmitStep         *message)
+{
+  static const Raftoral__Engine__AdmitStep init_value = RAFTORAL__ENGINE__ADMIT_STEP__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__admit_step__get_packed_size
+                     (const Raftoral__Engine__AdmitStep *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__admit_step__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__admit_step__pack
+                     (const Raftoral__Engine__AdmitStep *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__admit_step__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__admit_step__pack_to_buffer
+                     (const Raftoral__Engine__AdmitStep *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__admit_step__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__AdmitStep *
+       raftoral__engine__admit_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__AdmitStep *)
+     protobuf_c_message_unpack (&raftoral__engine__admit_step__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__admit_step__free_unpacked
+                     (Raftoral__Engine__AdmitStep *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__admit_step__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__end_count__init
                      (Raftoral__Engine__EndCount         *message)
 {
@@ -5044,6 +5089,51 @@ void   raftoral__engine__open_swift_step__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__open_swift_step__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__step_slot_request__init
+                     (Raftoral__Engine__StepSlotRequest         *message)
+{
+  static const Raftoral__Engine__StepSlotRequest init_value = RAFTORAL__ENGINE__STEP_SLOT_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__step_slot_request__get_packed_size
+                     (const Raftoral__Engine__StepSlotRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__step_slot_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__step_slot_request__pack
+                     (const Raftoral__Engine__StepSlotRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__step_slot_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__step_slot_request__pack_to_buffer
+                     (const Raftoral__Engine__StepSlotRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__step_slot_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__StepSlotRequest *
+       raftoral__engine__step_slot_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__StepSlotRequest *)
+     protobuf_c_message_unpack (&raftoral__engine__step_slot_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__step_slot_request__free_unpacked
+                     (Raftoral__Engine__StepSlotRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__step_slot_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__swift_pause__init
                      (Raftoral__Engine__SwiftPause         *message)
 {
@@ -6484,7 +6574,7 @@ void   raftoral__engine__answer_step__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[100] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[101] =
 {
   {
     "start",
@@ -7686,10 +7776,23 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "admit_step",
+    860,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, admit_step),
+    &raftoral__engine__admit_step__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
   38,   /* field[38] = admit */
+  100,   /* field[100] = admit_step */
   21,   /* field[21] = adopt_functions */
   12,   /* field[12] = advance */
   35,   /* field[35] = advance_schedule */
@@ -7789,7 +7892,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[29 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[30 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -7820,7 +7923,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 760, 95 },
   { 780, 98 },
   { 830, 99 },
-  { 0, 100 }
+  { 860, 100 },
+  { 0, 101 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -7830,10 +7934,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  100,
+  101,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  29,  raftoral__engine__execution_command__number_ranges,
+  30,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -10951,6 +11055,57 @@ const ProtobufCMessageDescriptor raftoral__engine__admit_run__descriptor =
   raftoral__engine__admit_run__field_indices_by_name,
   1,  raftoral__engine__admit_run__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__admit_run__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__admit_step__field_descriptors[2] =
+{
+  {
+    "run",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AdmitStep, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "position",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AdmitStep, position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__admit_step__field_indices_by_name[] = {
+  1,   /* field[1] = position */
+  0,   /* field[0] = run */
+};
+static const ProtobufCIntRange raftoral__engine__admit_step__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__admit_step__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.AdmitStep",
+  "AdmitStep",
+  "Raftoral__Engine__AdmitStep",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__AdmitStep),
+  2,
+  raftoral__engine__admit_step__field_descriptors,
+  raftoral__engine__admit_step__field_indices_by_name,
+  1,  raftoral__engine__admit_step__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__admit_step__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__end_count__field_descriptors[2] =
@@ -18838,7 +18993,7 @@ const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
   (ProtobufCMessageInit) raftoral__engine__function_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__open_swift_step__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__open_swift_step__field_descriptors[8] =
 {
   {
     "position",
@@ -18924,6 +19079,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__open_swift_step__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "request",
+    860,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__OpenSwiftStep, request),
+    &raftoral__engine__step_slot_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__open_swift_step__field_indices_by_name[] = {
   4,   /* field[4] = announcement */
@@ -18932,12 +19099,14 @@ static const unsigned raftoral__engine__open_swift_step__field_indices_by_name[]
   3,   /* field[3] = marks */
   1,   /* field[1] = name */
   0,   /* field[0] = position */
+  7,   /* field[7] = request */
   6,   /* field[6] = started_index */
 };
-static const ProtobufCIntRange raftoral__engine__open_swift_step__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__open_swift_step__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 860, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__open_swift_step__descriptor =
 {
@@ -18947,11 +19116,114 @@ const ProtobufCMessageDescriptor raftoral__engine__open_swift_step__descriptor =
   "Raftoral__Engine__OpenSwiftStep",
   "raftoral.engine",
   sizeof(Raftoral__Engine__OpenSwiftStep),
-  7,
+  8,
   raftoral__engine__open_swift_step__field_descriptors,
   raftoral__engine__open_swift_step__field_indices_by_name,
-  1,  raftoral__engine__open_swift_step__number_ranges,
+  2,  raftoral__engine__open_swift_step__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__open_swift_step__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__step_slot_request__field_descriptors[6] =
+{
+  {
+    "number",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StepSlotRequest, number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempt",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StepSlotRequest, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "remaining_milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StepSlotRequest, remaining_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "may_have_begun",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StepSlotRequest, may_have_begun),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "slot",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StepSlotRequest, slot),
+    &raftoral__engine__slot__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "asked_milliseconds",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StepSlotRequest, asked_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__step_slot_request__field_indices_by_name[] = {
+  5,   /* field[5] = asked_milliseconds */
+  1,   /* field[1] = attempt */
+  3,   /* field[3] = may_have_begun */
+  0,   /* field[0] = number */
+  2,   /* field[2] = remaining_milliseconds */
+  4,   /* field[4] = slot */
+};
+static const ProtobufCIntRange raftoral__engine__step_slot_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__step_slot_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.StepSlotRequest",
+  "StepSlotRequest",
+  "Raftoral__Engine__StepSlotRequest",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__StepSlotRequest),
+  6,
+  raftoral__engine__step_slot_request__field_descriptors,
+  raftoral__engine__step_slot_request__field_indices_by_name,
+  1,  raftoral__engine__step_slot_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__step_slot_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__swift_pause__field_descriptors[4] =

@@ -1730,7 +1730,7 @@ const ProtobufCMessageDescriptor raftoral__mirrored_pause__descriptor =
   (ProtobufCMessageInit) raftoral__mirrored_pause__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__mirrored_step__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__mirrored_step__field_descriptors[7] =
 {
   {
     "position",
@@ -1804,6 +1804,18 @@ static const ProtobufCFieldDescriptor raftoral__mirrored_step__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "slot",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MirroredStep, slot),
+    &raftoral__step_slot__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__mirrored_step__field_indices_by_name[] = {
   4,   /* field[4] = announcement */
@@ -1812,11 +1824,12 @@ static const unsigned raftoral__mirrored_step__field_indices_by_name[] = {
   3,   /* field[3] = index */
   1,   /* field[1] = name */
   0,   /* field[0] = position */
+  6,   /* field[6] = slot */
 };
 static const ProtobufCIntRange raftoral__mirrored_step__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__mirrored_step__descriptor =
 {
@@ -1826,7 +1839,7 @@ const ProtobufCMessageDescriptor raftoral__mirrored_step__descriptor =
   "Raftoral__MirroredStep",
   "raftoral",
   sizeof(Raftoral__MirroredStep),
-  6,
+  7,
   raftoral__mirrored_step__field_descriptors,
   raftoral__mirrored_step__field_indices_by_name,
   1,  raftoral__mirrored_step__number_ranges,

@@ -2944,6 +2944,51 @@ void   raftoral__emitted_batch__free_unpacked
   assert(message->base.descriptor == &raftoral__emitted_batch__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__step_slot__init
+                     (Raftoral__StepSlot         *message)
+{
+  static const Raftoral__StepSlot init_value = RAFTORAL__STEP_SLOT__INIT;
+  *message = init_value;
+}
+size_t raftoral__step_slot__get_packed_size
+                     (const Raftoral__StepSlot *message)
+{
+  assert(message->base.descriptor == &raftoral__step_slot__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__step_slot__pack
+                     (const Raftoral__StepSlot *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__step_slot__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__step_slot__pack_to_buffer
+                     (const Raftoral__StepSlot *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__step_slot__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__StepSlot *
+       raftoral__step_slot__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__StepSlot *)
+     protobuf_c_message_unpack (&raftoral__step_slot__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__step_slot__free_unpacked
+                     (Raftoral__StepSlot *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__step_slot__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__call_marks__init
                      (Raftoral__CallMarks         *message)
 {
@@ -4586,6 +4631,51 @@ void   raftoral__declare_request__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &raftoral__declare_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__declared_schedule__init
+                     (Raftoral__DeclaredSchedule         *message)
+{
+  static const Raftoral__DeclaredSchedule init_value = RAFTORAL__DECLARED_SCHEDULE__INIT;
+  *message = init_value;
+}
+size_t raftoral__declared_schedule__get_packed_size
+                     (const Raftoral__DeclaredSchedule *message)
+{
+  assert(message->base.descriptor == &raftoral__declared_schedule__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__declared_schedule__pack
+                     (const Raftoral__DeclaredSchedule *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__declared_schedule__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__declared_schedule__pack_to_buffer
+                     (const Raftoral__DeclaredSchedule *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__declared_schedule__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__DeclaredSchedule *
+       raftoral__declared_schedule__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__DeclaredSchedule *)
+     protobuf_c_message_unpack (&raftoral__declared_schedule__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__declared_schedule__free_unpacked
+                     (Raftoral__DeclaredSchedule *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__declared_schedule__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__declare_response__init
@@ -12566,7 +12656,7 @@ const ProtobufCMessageDescriptor raftoral__run_objects__descriptor =
   (ProtobufCMessageInit) raftoral__run_objects__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__next_run__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__next_run__field_descriptors[6] =
 {
   {
     "workflow_type",
@@ -12628,19 +12718,33 @@ static const ProtobufCFieldDescriptor raftoral__next_run__field_descriptors[5] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_key",
+    860,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NextRun, run_key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__next_run__field_indices_by_name[] = {
   4,   /* field[4] = header */
   2,   /* field[2] = input */
+  5,   /* field[5] = run_key */
   3,   /* field[3] = unread_positions */
   1,   /* field[1] = version */
   0,   /* field[0] = workflow_type */
 };
-static const ProtobufCIntRange raftoral__next_run__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__next_run__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 830, 4 },
-  { 0, 5 }
+  { 860, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__next_run__descriptor =
 {
@@ -12650,10 +12754,10 @@ const ProtobufCMessageDescriptor raftoral__next_run__descriptor =
   "Raftoral__NextRun",
   "raftoral",
   sizeof(Raftoral__NextRun),
-  5,
+  6,
   raftoral__next_run__field_descriptors,
   raftoral__next_run__field_indices_by_name,
-  2,  raftoral__next_run__number_ranges,
+  3,  raftoral__next_run__number_ranges,
   (ProtobufCMessageInit) raftoral__next_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -12708,7 +12812,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__search_attribute
   (ProtobufCMessageInit) raftoral__workflow_checkpoint__search_attributes_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[18] =
+static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[19] =
 {
   {
     "workflow_id",
@@ -12926,6 +13030,18 @@ static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "slot",
+    860,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowCheckpoint, slot),
+    &raftoral__step_slot__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_checkpoint__field_indices_by_name[] = {
   14,   /* field[14] = announcement */
@@ -12941,18 +13057,20 @@ static const unsigned raftoral__workflow_checkpoint__field_indices_by_name[] = {
   5,   /* field[5] = position */
   3,   /* field[3] = run_id */
   15,   /* field[15] = search_attributes */
+  18,   /* field[18] = slot */
   17,   /* field[17] = stream_batch_count */
   16,   /* field[16] = stream_serial */
   12,   /* field[12] = undone_key */
   2,   /* field[2] = value */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__workflow_checkpoint__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__workflow_checkpoint__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 540, 10 },
   { 830, 16 },
-  { 0, 18 }
+  { 860, 18 },
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
 {
@@ -12962,10 +13080,10 @@ const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
   "Raftoral__WorkflowCheckpoint",
   "raftoral",
   sizeof(Raftoral__WorkflowCheckpoint),
-  18,
+  19,
   raftoral__workflow_checkpoint__field_descriptors,
   raftoral__workflow_checkpoint__field_indices_by_name,
-  3,  raftoral__workflow_checkpoint__number_ranges,
+  4,  raftoral__workflow_checkpoint__number_ranges,
   (ProtobufCMessageInit) raftoral__workflow_checkpoint__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -13109,6 +13227,109 @@ const ProtobufCMessageDescriptor raftoral__emitted_batch__descriptor =
   raftoral__emitted_batch__field_indices_by_name,
   1,  raftoral__emitted_batch__number_ranges,
   (ProtobufCMessageInit) raftoral__emitted_batch__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__step_slot__field_descriptors[6] =
+{
+  {
+    "queue",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StepSlot, queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "number",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StepSlot, number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempt",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StepSlot, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "remaining_milliseconds",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StepSlot, remaining_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "may_have_begun",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StepSlot, may_have_begun),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_granted",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StepSlot, is_granted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__step_slot__field_indices_by_name[] = {
+  2,   /* field[2] = attempt */
+  5,   /* field[5] = is_granted */
+  4,   /* field[4] = may_have_begun */
+  1,   /* field[1] = number */
+  0,   /* field[0] = queue */
+  3,   /* field[3] = remaining_milliseconds */
+};
+static const ProtobufCIntRange raftoral__step_slot__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__step_slot__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.StepSlot",
+  "StepSlot",
+  "Raftoral__StepSlot",
+  "raftoral",
+  sizeof(Raftoral__StepSlot),
+  6,
+  raftoral__step_slot__field_descriptors,
+  raftoral__step_slot__field_indices_by_name,
+  1,  raftoral__step_slot__number_ranges,
+  (ProtobufCMessageInit) raftoral__step_slot__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__call_marks__field_descriptors[4] =
@@ -13796,7 +14017,7 @@ const ProtobufCMessageDescriptor raftoral__update_verdict__descriptor =
   (ProtobufCMessageInit) raftoral__update_verdict__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[26] =
+static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[27] =
 {
   {
     "run_id",
@@ -14110,6 +14331,18 @@ static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[26
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_key",
+    860,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Delegation, run_key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__delegation__field_indices_by_name[] = {
   24,   /* field[24] = arguments */
@@ -14131,6 +14364,7 @@ static const unsigned raftoral__delegation__field_indices_by_name[] = {
   16,   /* field[16] = parent_end */
   2,   /* field[2] = position */
   0,   /* field[0] = run_id */
+  26,   /* field[26] = run_key */
   25,   /* field[25] = salt */
   7,   /* field[7] = task_queue */
   14,   /* field[14] = total_milliseconds */
@@ -14139,7 +14373,7 @@ static const unsigned raftoral__delegation__field_indices_by_name[] = {
   18,   /* field[18] = withdraws */
   4,   /* field[4] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__delegation__number_ranges[6 + 1] =
+static const ProtobufCIntRange raftoral__delegation__number_ranges[7 + 1] =
 {
   { 1, 0 },
   { 420, 18 },
@@ -14147,7 +14381,8 @@ static const ProtobufCIntRange raftoral__delegation__number_ranges[6 + 1] =
   { 543, 20 },
   { 800, 22 },
   { 830, 23 },
-  { 0, 26 }
+  { 860, 26 },
+  { 0, 27 }
 };
 const ProtobufCMessageDescriptor raftoral__delegation__descriptor =
 {
@@ -14157,10 +14392,10 @@ const ProtobufCMessageDescriptor raftoral__delegation__descriptor =
   "Raftoral__Delegation",
   "raftoral",
   sizeof(Raftoral__Delegation),
-  26,
+  27,
   raftoral__delegation__field_descriptors,
   raftoral__delegation__field_indices_by_name,
-  6,  raftoral__delegation__number_ranges,
+  7,  raftoral__delegation__number_ranges,
   (ProtobufCMessageInit) raftoral__delegation__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -16758,7 +16993,7 @@ const ProtobufCMessageDescriptor raftoral__declared_limit__descriptor =
   (ProtobufCMessageInit) raftoral__declared_limit__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__declare_request__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__declare_request__field_descriptors[8] =
 {
   {
     "namespace",
@@ -16844,6 +17079,18 @@ static const ProtobufCFieldDescriptor raftoral__declare_request__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "swift_schedules",
+    8,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__DeclareRequest, n_swift_schedules),
+    offsetof(Raftoral__DeclareRequest, swift_schedules),
+    &raftoral__declared_schedule__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__declare_request__field_indices_by_name[] = {
   1,   /* field[1] = app */
@@ -16852,12 +17099,13 @@ static const unsigned raftoral__declare_request__field_indices_by_name[] = {
   0,   /* field[0] = namespace */
   6,   /* field[6] = schedules */
   4,   /* field[4] = step_queues */
+  7,   /* field[7] = swift_schedules */
   3,   /* field[3] = worker_key */
 };
 static const ProtobufCIntRange raftoral__declare_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__declare_request__descriptor =
 {
@@ -16867,11 +17115,114 @@ const ProtobufCMessageDescriptor raftoral__declare_request__descriptor =
   "Raftoral__DeclareRequest",
   "raftoral",
   sizeof(Raftoral__DeclareRequest),
-  7,
+  8,
   raftoral__declare_request__field_descriptors,
   raftoral__declare_request__field_indices_by_name,
   1,  raftoral__declare_request__number_ranges,
   (ProtobufCMessageInit) raftoral__declare_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__declared_schedule__field_descriptors[6] =
+{
+  {
+    "workflow_type",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclaredSchedule, workflow_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclaredSchedule, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cron",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclaredSchedule, cron),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "time_zone",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclaredSchedule, time_zone),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "skips_overlap",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclaredSchedule, skips_overlap),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_key",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclaredSchedule, run_key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__declared_schedule__field_indices_by_name[] = {
+  2,   /* field[2] = cron */
+  5,   /* field[5] = run_key */
+  4,   /* field[4] = skips_overlap */
+  3,   /* field[3] = time_zone */
+  1,   /* field[1] = version */
+  0,   /* field[0] = workflow_type */
+};
+static const ProtobufCIntRange raftoral__declared_schedule__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__declared_schedule__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DeclaredSchedule",
+  "DeclaredSchedule",
+  "Raftoral__DeclaredSchedule",
+  "raftoral",
+  sizeof(Raftoral__DeclaredSchedule),
+  6,
+  raftoral__declared_schedule__field_descriptors,
+  raftoral__declared_schedule__field_indices_by_name,
+  1,  raftoral__declared_schedule__number_ranges,
+  (ProtobufCMessageInit) raftoral__declared_schedule__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__declare_response__field_descriptors[3] =

@@ -622,14 +622,16 @@ public struct MirroredStep: WireMessage {
     public var index: LogIndex
     public var announcement: UInt32
     public var attempt: UInt32
+    public var slot: Optional<StepSlot>
 
-    public init(position: UInt32 = 0, name: String = "", call: CallMarks? = nil, index: LogIndex = 0, announcement: UInt32 = 0, attempt: UInt32 = 0) {
+    public init(position: UInt32 = 0, name: String = "", call: CallMarks? = nil, index: LogIndex = 0, announcement: UInt32 = 0, attempt: UInt32 = 0, slot: StepSlot? = nil) {
         self.position = position
         self.name = name
         self.call = call
         self.index = index
         self.announcement = announcement
         self.attempt = attempt
+        self.slot = slot
     }
 }
 
@@ -653,11 +655,13 @@ extension MirroredStep: ProtobufMessage {
             call: try FieldReader.message(raw.pointee.call),
             index: try FieldReader.identifier(raw.pointee.index, "raftoral.MirroredStep.index"),
             announcement: raw.pointee.announcement,
-            attempt: raw.pointee.attempt)
+            attempt: raw.pointee.attempt,
+            slot: try FieldReader.message(raw.pointee.slot))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.slot { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
         if self.attempt != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.attempt)) }
         if self.announcement != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.announcement)) }
         if self.index.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.index.rawValue)) }

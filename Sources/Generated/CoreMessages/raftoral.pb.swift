@@ -567,13 +567,16 @@ public struct NextRun: WireMessage {
     public var unreadPositions: [UInt32]
     /// A `temporal.api.common.v1.Header`. From protocol level 11 on.
     public var header: [UInt8]
+    /// For limits. Empty: that of the run. From protocol level 11 on.
+    public var runKey: String
 
-    public init(type: String = "", version: UInt32 = 0, input: Payload? = nil, unreadPositions: [UInt32] = [], header: [UInt8] = []) {
+    public init(type: String = "", version: UInt32 = 0, input: Payload? = nil, unreadPositions: [UInt32] = [], header: [UInt8] = [], runKey: String = "") {
         self.type = type
         self.version = version
         self.input = input
         self.unreadPositions = unreadPositions
         self.header = header
+        self.runKey = runKey
     }
 }
 
@@ -596,11 +599,13 @@ extension NextRun: ProtobufMessage {
             version: raw.pointee.version,
             input: try FieldReader.message(raw.pointee.input),
             unreadPositions: FieldReader.numbers(raw.pointee.n_unread_positions, raw.pointee.unread_positions),
-            header: FieldReader.bytes(raw.pointee.header))
+            header: FieldReader.bytes(raw.pointee.header),
+            runKey: try FieldReader.text(raw.pointee.run_key, "raftoral.NextRun.run_key"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.runKey.isEmpty { writer.text(860, self.runKey) }
         if !self.header.isEmpty { writer.bytes(830, self.header) }
         if !self.unreadPositions.isEmpty { let mark = writer.count; for element in self.unreadPositions.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(4, since: mark) }
         if let value = self.input { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -636,13 +641,15 @@ extension Command {
         public var announcement: UInt32
         /// JSON: a side effect sets these, and null removes one. From protocol level 10 on.
         public var searchAttributes: [String: Payload]
+        /// This is no outcome: the step asks for a slot, or gives it back. From protocol level 11 on.
+        public var slot: Optional<StepSlot>
         /// What the last attempt of a step has emitted; 0: nothing. From protocol level 11 on.
         /// as in EmittedBatch.
         public var streamSerial: UInt64
         /// Also those that were refused.
         public var streamBatchCount: UInt32
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0, exhaustion: StepExhaustion? = nil, isFinal: Bool = false, undoneKey: String = "", call: CallMarks? = nil, announcement: UInt32 = 0, searchAttributes: [String: Payload] = [:], streamSerial: UInt64 = 0, streamBatchCount: UInt32 = 0) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0, exhaustion: StepExhaustion? = nil, isFinal: Bool = false, undoneKey: String = "", call: CallMarks? = nil, announcement: UInt32 = 0, searchAttributes: [String: Payload] = [:], slot: StepSlot? = nil, streamSerial: UInt64 = 0, streamBatchCount: UInt32 = 0) {
             self.run = run
             self.epoch = epoch
             self.position = position
@@ -658,6 +665,7 @@ extension Command {
             self.call = call
             self.announcement = announcement
             self.searchAttributes = searchAttributes
+            self.slot = slot
             self.streamSerial = streamSerial
             self.streamBatchCount = streamBatchCount
         }
@@ -685,12 +693,14 @@ extension Command.Checkpoint: ProtobufMapped {
             call: try FieldReader.message(raw.pointee.call),
             announcement: raw.pointee.announcement,
             searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.WorkflowCheckpoint.search_attributes"), try FieldReader.messageOrBlank(entry.pointee.value)) },
+            slot: try FieldReader.message(raw.pointee.slot),
             streamSerial: raw.pointee.stream_serial,
             streamBatchCount: raw.pointee.stream_batch_count)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.slot { do { let mark = writer.count; value.write(to: &writer); writer.header(860, since: mark) } }
         if self.streamBatchCount != 0 { writer.varint(831, UInt64(truncatingIfNeeded: self.streamBatchCount)) }
         if self.streamSerial != 0 { writer.varint(830, UInt64(truncatingIfNeeded: self.streamSerial)) }
         if !self.searchAttributes.isEmpty { for (key, element) in FieldWriter.descending(self.searchAttributes) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if !key.isEmpty { writer.text(1, key) }; writer.header(545, since: entry) } }
@@ -770,6 +780,65 @@ extension Command.EmittedBatch: ProtobufMapped {
         if self.position != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.position)) }
         if self.epoch.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
         writer.run(1, self.run)
+    }
+}
+
+/// The slot of a step queue that one attempt of a Swift step needs. It has all that a replay needs to go on waiting.
+public struct StepSlot: WireMessage {
+    /// Empty: the step neither has a slot nor waits for one.
+    public var queue: String
+    /// Of the step's requests, the highest one counts.
+    public var number: UInt32
+    /// From 1.
+    public var attempt: UInt32
+    /// Of the duration of the step's retry policy; 0: it has none.
+    public var remainingMilliseconds: UInt64
+    /// An earlier execution may have begun this attempt.
+    public var mayHaveBegun: Bool
+    /// Only the cluster sets it.
+    public var isGranted: Bool
+
+    public init(queue: String = "", number: UInt32 = 0, attempt: UInt32 = 0, remainingMilliseconds: UInt64 = 0, mayHaveBegun: Bool = false, isGranted: Bool = false) {
+        self.queue = queue
+        self.number = number
+        self.attempt = attempt
+        self.remainingMilliseconds = remainingMilliseconds
+        self.mayHaveBegun = mayHaveBegun
+        self.isGranted = isGranted
+    }
+}
+
+extension StepSlot: ProtobufMessage {
+    public typealias Raw = Raftoral__StepSlot
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__step_slot__init(raw) }
+    public static var protobufName: StaticString { "raftoral.StepSlot" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__step_slot__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            queue: try FieldReader.text(raw.pointee.queue, "raftoral.StepSlot.queue"),
+            number: raw.pointee.number,
+            attempt: raw.pointee.attempt,
+            remainingMilliseconds: raw.pointee.remaining_milliseconds,
+            mayHaveBegun: raw.pointee.may_have_begun != 0,
+            isGranted: raw.pointee.is_granted != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.isGranted { writer.varint(6, self.isGranted ? 1 : 0) }
+        if self.mayHaveBegun { writer.varint(5, self.mayHaveBegun ? 1 : 0) }
+        if self.remainingMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.remainingMilliseconds)) }
+        if self.attempt != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.number != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.number)) }
+        if !self.queue.isEmpty { writer.text(1, self.queue) }
     }
 }
 
@@ -1153,8 +1222,10 @@ extension Command {
         public var arguments: [Payload]
         /// Of such a call: becomes `RunObjects.salt`, unless the run has one.
         public var salt: Optional<Payload>
+        /// Of a child, for limits. Empty: it may inherit one. From protocol level 11 on.
+        public var runKey: String
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", workflowID: String = "", type: String = "", version: UInt32 = 0, taskQueue: String = "", input: Payload? = nil, attemptMilliseconds: UInt64 = 0, attemptCountMax: UInt32 = 0, initialBackoffMilliseconds: UInt64 = 0, backoffFactor: Double = 0, backoffMillisecondsMax: UInt64 = 0, totalMilliseconds: UInt64 = 0, heartbeatMilliseconds: UInt64 = 0, parentEnd: ParentEnd = .unspecified, isSignal: Bool = false, withdraws: Bool = false, onMaxAttempts: String = "", call: CallMarks? = nil, options: RunOptions? = nil, isCancellation: Bool = false, header: [UInt8] = [], arguments: [Payload] = [], salt: Payload? = nil) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", workflowID: String = "", type: String = "", version: UInt32 = 0, taskQueue: String = "", input: Payload? = nil, attemptMilliseconds: UInt64 = 0, attemptCountMax: UInt32 = 0, initialBackoffMilliseconds: UInt64 = 0, backoffFactor: Double = 0, backoffMillisecondsMax: UInt64 = 0, totalMilliseconds: UInt64 = 0, heartbeatMilliseconds: UInt64 = 0, parentEnd: ParentEnd = .unspecified, isSignal: Bool = false, withdraws: Bool = false, onMaxAttempts: String = "", call: CallMarks? = nil, options: RunOptions? = nil, isCancellation: Bool = false, header: [UInt8] = [], arguments: [Payload] = [], salt: Payload? = nil, runKey: String = "") {
             self.run = run
             self.epoch = epoch
             self.position = position
@@ -1181,6 +1252,7 @@ extension Command {
             self.header = header
             self.arguments = arguments
             self.salt = salt
+            self.runKey = runKey
         }
     }
 }
@@ -1216,11 +1288,13 @@ extension Command.Delegation: ProtobufMapped {
             isCancellation: raw.pointee.is_cancellation != 0,
             header: FieldReader.bytes(raw.pointee.header),
             arguments: try FieldReader.list(raw.pointee.n_arguments, raw.pointee.arguments) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.Delegation.arguments") },
-            salt: try FieldReader.message(raw.pointee.salt))
+            salt: try FieldReader.message(raw.pointee.salt),
+            runKey: try FieldReader.text(raw.pointee.run_key, "raftoral.Delegation.run_key"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.runKey.isEmpty { writer.text(860, self.runKey) }
         if let value = self.salt { do { let mark = writer.count; value.write(to: &writer); writer.header(832, since: mark) } }
         for element in self.arguments.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(831, since: mark) } }
         if !self.header.isEmpty { writer.bytes(830, self.header) }
@@ -2282,6 +2356,220 @@ extension DeleteWorkflowResponse: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+    }
+}
+
+/// A limit of a workflow type, or a limit or a rate of a task queue's activities. It has one of the two names.
+public struct DeclaredLimit: WireMessage {
+    public var type: String
+    public var taskQueue: String
+    public var isRate: Bool
+    public var perKey: Bool
+    public var value: Double
+
+    public init(type: String = "", taskQueue: String = "", isRate: Bool = false, perKey: Bool = false, value: Double = 0) {
+        self.type = type
+        self.taskQueue = taskQueue
+        self.isRate = isRate
+        self.perKey = perKey
+        self.value = value
+    }
+}
+
+extension DeclaredLimit: ProtobufMessage {
+    public typealias Raw = Raftoral__DeclaredLimit
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__declared_limit__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DeclaredLimit" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__declared_limit__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            type: try FieldReader.text(raw.pointee.workflow_type, "raftoral.DeclaredLimit.workflow_type"),
+            taskQueue: try FieldReader.text(raw.pointee.task_queue, "raftoral.DeclaredLimit.task_queue"),
+            isRate: raw.pointee.is_rate != 0,
+            perKey: raw.pointee.per_key != 0,
+            value: raw.pointee.value)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.value != 0 { writer.fixed64(5, self.value.bitPattern) }
+        if self.perKey { writer.varint(4, self.perKey ? 1 : 0) }
+        if self.isRate { writer.varint(3, self.isRate ? 1 : 0) }
+        if !self.taskQueue.isEmpty { writer.text(2, self.taskQueue) }
+        if !self.type.isEmpty { writer.text(1, self.type) }
+    }
+}
+
+public struct DeclareRequest: WireMessage {
+    /// Empty: default.
+    public var namespace: String
+    /// The task queue of its functions.
+    public var app: String
+    /// As in the polls of the worker.
+    public var identity: String
+    /// Names the worker's process. Empty: the caller only adds, and has no say in changes.
+    public var workerKey: String
+    public var stepQueues: [String]
+    public var limits: [DeclaredLimit]
+    /// Each is a CreateScheduleRequest of Temporal's API, whose id begins with the app and a slash.
+    public var schedules: [[UInt8]]
+    public var swiftSchedules: [DeclaredSchedule]
+
+    public init(namespace: String = "", app: String = "", identity: String = "", workerKey: String = "", stepQueues: [String] = [], limits: [DeclaredLimit] = [], schedules: [[UInt8]] = [], swiftSchedules: [DeclaredSchedule] = []) {
+        self.namespace = namespace
+        self.app = app
+        self.identity = identity
+        self.workerKey = workerKey
+        self.stepQueues = stepQueues
+        self.limits = limits
+        self.schedules = schedules
+        self.swiftSchedules = swiftSchedules
+    }
+}
+
+extension DeclareRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__DeclareRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__declare_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DeclareRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__declare_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.DeclareRequest.namespace"),
+            app: try FieldReader.text(raw.pointee.app, "raftoral.DeclareRequest.app"),
+            identity: try FieldReader.text(raw.pointee.identity, "raftoral.DeclareRequest.identity"),
+            workerKey: try FieldReader.text(raw.pointee.worker_key, "raftoral.DeclareRequest.worker_key"),
+            stepQueues: try FieldReader.list(raw.pointee.n_step_queues, raw.pointee.step_queues) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.DeclareRequest.step_queues") },
+            limits: try FieldReader.list(raw.pointee.n_limits, raw.pointee.limits) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.DeclareRequest.limits") },
+            schedules: try FieldReader.list(raw.pointee.n_schedules, raw.pointee.schedules) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            swiftSchedules: try FieldReader.list(raw.pointee.n_swift_schedules, raw.pointee.swift_schedules) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.DeclareRequest.swift_schedules") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.swiftSchedules.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(8, since: mark) } }
+        for element in self.schedules.reversed() { writer.bytes(7, element) }
+        for element in self.limits.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
+        for element in self.stepQueues.reversed() { writer.text(5, element) }
+        if !self.workerKey.isEmpty { writer.text(4, self.workerKey) }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if !self.app.isEmpty { writer.text(2, self.app) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+/// The schedule of a Swift workflow without an input. Its id is the app, a slash and the type.
+public struct DeclaredSchedule: WireMessage {
+    public var type: String
+    /// For its runs, as long as the cluster knows no host of the type.
+    public var version: UInt32
+    public var cron: String
+    /// Empty: UTC.
+    public var timeZone: String
+    /// A time is left out while the previous run is open. Otherwise it waits.
+    public var skipsOverlap: Bool
+    /// For limits; empty: none.
+    public var runKey: String
+
+    public init(type: String = "", version: UInt32 = 0, cron: String = "", timeZone: String = "", skipsOverlap: Bool = false, runKey: String = "") {
+        self.type = type
+        self.version = version
+        self.cron = cron
+        self.timeZone = timeZone
+        self.skipsOverlap = skipsOverlap
+        self.runKey = runKey
+    }
+}
+
+extension DeclaredSchedule: ProtobufMessage {
+    public typealias Raw = Raftoral__DeclaredSchedule
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__declared_schedule__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DeclaredSchedule" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__declared_schedule__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            type: try FieldReader.text(raw.pointee.workflow_type, "raftoral.DeclaredSchedule.workflow_type"),
+            version: raw.pointee.version,
+            cron: try FieldReader.text(raw.pointee.cron, "raftoral.DeclaredSchedule.cron"),
+            timeZone: try FieldReader.text(raw.pointee.time_zone, "raftoral.DeclaredSchedule.time_zone"),
+            skipsOverlap: raw.pointee.skips_overlap != 0,
+            runKey: try FieldReader.text(raw.pointee.run_key, "raftoral.DeclaredSchedule.run_key"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.runKey.isEmpty { writer.text(6, self.runKey) }
+        if self.skipsOverlap { writer.varint(5, self.skipsOverlap ? 1 : 0) }
+        if !self.timeZone.isEmpty { writer.text(4, self.timeZone) }
+        if !self.cron.isEmpty { writer.text(3, self.cron) }
+        if self.version != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.version)) }
+        if !self.type.isEmpty { writer.text(1, self.type) }
+    }
+}
+
+public struct DeclareResponse: WireMessage {
+    /// A worker calls again after this time.
+    public var repeatMilliseconds: UInt32
+    /// For the worker's log: what this call has changed.
+    public var changes: [String]
+    /// Likewise: where the cluster differs from the code, and why.
+    public var differences: [String]
+
+    public init(repeatMilliseconds: UInt32 = 0, changes: [String] = [], differences: [String] = []) {
+        self.repeatMilliseconds = repeatMilliseconds
+        self.changes = changes
+        self.differences = differences
+    }
+}
+
+extension DeclareResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__DeclareResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__declare_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DeclareResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__declare_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            repeatMilliseconds: raw.pointee.repeat_milliseconds,
+            changes: try FieldReader.list(raw.pointee.n_changes, raw.pointee.changes) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.DeclareResponse.changes") },
+            differences: try FieldReader.list(raw.pointee.n_differences, raw.pointee.differences) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.DeclareResponse.differences") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.differences.reversed() { writer.text(3, element) }
+        for element in self.changes.reversed() { writer.text(2, element) }
+        if self.repeatMilliseconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.repeatMilliseconds)) }
     }
 }
 
@@ -3760,6 +4048,12 @@ extension UpdateWorkflowRequest: MethodRequest {
 extension DeleteWorkflowRequest: MethodRequest {
     package typealias Answer = DeleteWorkflowResponse
     package static var methodPath: String { WorkflowServicePath.delete }
+    package var requestedNamespace: String { namespace }
+}
+
+extension DeclareRequest: MethodRequest {
+    package typealias Answer = DeclareResponse
+    package static var methodPath: String { WorkflowServicePath.declare }
     package var requestedNamespace: String { namespace }
 }
 

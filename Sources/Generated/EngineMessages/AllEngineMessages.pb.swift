@@ -105,6 +105,7 @@ package enum AllEngineMessages {
         AttachedRequest.self,
         FunctionState.self,
         OpenSwiftStep.self,
+        StepSlotRequest.self,
         SwiftPause.self,
         ParentExecution.self,
         PendingChild.self,

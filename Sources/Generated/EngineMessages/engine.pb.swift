@@ -487,6 +487,8 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case dismissFailure(ExecutionCommand.DismissFailure)
     /// This one from protocol level 11 on.
     case judgeFailure(ExecutionCommand.JudgeFailure)
+    /// Likewise.
+    case admitStep(ExecutionCommand.AdmitStep)
     case announceCode(ExecutionCommand.AnnounceCode)
     case finishStep(ExecutionCommand.FinishStep)
     case grantKey(ExecutionCommand.GrantKey)
@@ -605,6 +607,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 500: self = .answerStep(try FieldReader.present(raw.pointee.answer_step, "raftoral.engine.ExecutionCommand.answer_step"))
         case 520: self = .dismissFailure(try FieldReader.present(raw.pointee.dismiss_failure, "raftoral.engine.ExecutionCommand.dismiss_failure"))
         case 830: self = .judgeFailure(try FieldReader.present(raw.pointee.judge_failure, "raftoral.engine.ExecutionCommand.judge_failure"))
+        case 860: self = .admitStep(try FieldReader.present(raw.pointee.admit_step, "raftoral.engine.ExecutionCommand.admit_step"))
         case 540: self = .announceCode(try FieldReader.present(raw.pointee.announce_code, "raftoral.engine.ExecutionCommand.announce_code"))
         case 580: self = .finishStep(try FieldReader.present(raw.pointee.finish_step, "raftoral.engine.ExecutionCommand.finish_step"))
         case 600: self = .grantKey(try FieldReader.present(raw.pointee.grant_key, "raftoral.engine.ExecutionCommand.grant_key"))
@@ -622,6 +625,7 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .admitStep(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(860, since: mark) }
         case .judgeFailure(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(830, since: mark) }
         case .correctObject(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(780, since: mark) }
         case .endResuming(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(762, since: mark) }
@@ -2399,6 +2403,36 @@ extension ExecutionCommand.Admit: ProtobufMapped {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.onlyCounts { writer.varint(2, self.onlyCounts ? 1 : 0) }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// Grants a Swift step the slot for which it waits.
+    public struct AdmitStep: Equatable, Sendable {
+        public var run: LogIndex
+        public var position: UInt32
+
+        public init(run: LogIndex = 0, position: UInt32 = 0) {
+            self.run = run
+            self.position = position
+        }
+    }
+}
+
+extension ExecutionCommand.AdmitStep: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__AdmitStep
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__admit_step__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.AdmitStep.run"),
+            position: raw.pointee.position)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.position != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.position)) }
         if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }
@@ -6675,7 +6709,7 @@ extension FunctionState: ProtobufMessage {
     }
 }
 
-/// A Swift step without an outcome that has paused, or that its owner has announced.
+/// A Swift step without an outcome that has paused, that its owner has announced, or that has asked for a slot.
 public struct OpenSwiftStep: ComparedByEncoding {
     public var position: UInt32
     public var name: String
@@ -6686,8 +6720,10 @@ public struct OpenSwiftStep: ComparedByEncoding {
     /// That may have begun; 0: none.
     public var attempt: UInt32
     public var startedIndex: LogIndex
+    /// From protocol level 11 on.
+    public var request: Optional<StepSlotRequest>
 
-    public init(position: UInt32 = 0, name: String = "", id: String = "", marks: String = "", announcement: UInt32 = 0, attempt: UInt32 = 0, startedIndex: LogIndex = 0) {
+    public init(position: UInt32 = 0, name: String = "", id: String = "", marks: String = "", announcement: UInt32 = 0, attempt: UInt32 = 0, startedIndex: LogIndex = 0, request: StepSlotRequest? = nil) {
         self.position = position
         self.name = name
         self.id = id
@@ -6695,6 +6731,7 @@ public struct OpenSwiftStep: ComparedByEncoding {
         self.announcement = announcement
         self.attempt = attempt
         self.startedIndex = startedIndex
+        self.request = request
     }
 }
 
@@ -6719,11 +6756,13 @@ extension OpenSwiftStep: ProtobufMessage {
             marks: try FieldReader.text(raw.pointee.marks, "raftoral.engine.OpenSwiftStep.marks"),
             announcement: raw.pointee.announcement,
             attempt: raw.pointee.attempt,
-            startedIndex: try FieldReader.identifier(raw.pointee.started_index, "raftoral.engine.OpenSwiftStep.started_index"))
+            startedIndex: try FieldReader.identifier(raw.pointee.started_index, "raftoral.engine.OpenSwiftStep.started_index"),
+            request: try FieldReader.message(raw.pointee.request))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.request { do { let mark = writer.count; value.write(to: &writer); writer.header(860, since: mark) } }
         if self.startedIndex.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.startedIndex.rawValue)) }
         if self.attempt != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.attempt)) }
         if self.announcement != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.announcement)) }
@@ -6731,6 +6770,61 @@ extension OpenSwiftStep: ProtobufMessage {
         if !self.id.isEmpty { writer.text(3, self.id) }
         if !self.name.isEmpty { writer.text(2, self.name) }
         if self.position != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.position)) }
+    }
+}
+
+/// The last request of a Swift step to a step queue. raftoral.StepSlot explains the fields.
+public struct StepSlotRequest: ComparedByEncoding {
+    public var number: UInt32
+    public var attempt: UInt32
+    public var remainingMilliseconds: UInt64
+    public var mayHaveBegun: Bool
+    /// None: the step has given it back.
+    public var slot: Optional<Slot>
+    /// Its place in the queue.
+    public var askedMilliseconds: Int64
+
+    public init(number: UInt32 = 0, attempt: UInt32 = 0, remainingMilliseconds: UInt64 = 0, mayHaveBegun: Bool = false, slot: Slot? = nil, askedMilliseconds: Int64 = 0) {
+        self.number = number
+        self.attempt = attempt
+        self.remainingMilliseconds = remainingMilliseconds
+        self.mayHaveBegun = mayHaveBegun
+        self.slot = slot
+        self.askedMilliseconds = askedMilliseconds
+    }
+}
+
+extension StepSlotRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__StepSlotRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__step_slot_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.StepSlotRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__step_slot_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            number: raw.pointee.number,
+            attempt: raw.pointee.attempt,
+            remainingMilliseconds: raw.pointee.remaining_milliseconds,
+            mayHaveBegun: raw.pointee.may_have_begun != 0,
+            slot: try FieldReader.message(raw.pointee.slot),
+            askedMilliseconds: raw.pointee.asked_milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.askedMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.askedMilliseconds)) }
+        if let value = self.slot { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if self.mayHaveBegun { writer.varint(4, self.mayHaveBegun ? 1 : 0) }
+        if self.remainingMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.remainingMilliseconds)) }
+        if self.attempt != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.number != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.number)) }
     }
 }
 

@@ -2900,7 +2900,17 @@ class DeclareRequest(_Base):
     step_queues: Final[RepeatedScalarFieldContainer[str]]
     limits: Final[RepeatedCompositeFieldContainer[DeclaredLimit]]
     schedules: Final[RepeatedCompositeFieldContainer[CreateScheduleRequest]]
-    def __init__(self, *, namespace: str | None = ..., app: str | None = ..., identity: str | None = ..., worker_key: str | None = ..., step_queues: Iterable[str] | None = ..., limits: Iterable[DeclaredLimit | _Fields] | None = ..., schedules: Iterable[CreateScheduleRequest | _Fields] | None = ...) -> None: ...
+    swift_schedules: Final[RepeatedCompositeFieldContainer[DeclaredSchedule]]
+    def __init__(self, *, namespace: str | None = ..., app: str | None = ..., identity: str | None = ..., worker_key: str | None = ..., step_queues: Iterable[str] | None = ..., limits: Iterable[DeclaredLimit | _Fields] | None = ..., schedules: Iterable[CreateScheduleRequest | _Fields] | None = ..., swift_schedules: Iterable[DeclaredSchedule | _Fields] | None = ...) -> None: ...
+
+class DeclaredSchedule(_Base):
+    workflow_type: str
+    version: int
+    cron: str
+    time_zone: str
+    skips_overlap: bool
+    run_key: str
+    def __init__(self, *, workflow_type: str | None = ..., version: int | None = ..., cron: str | None = ..., time_zone: str | None = ..., skips_overlap: bool | None = ..., run_key: str | None = ...) -> None: ...
 
 class DeclareResponse(_Base):
     repeat_milliseconds: int

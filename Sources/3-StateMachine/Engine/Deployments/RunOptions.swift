@@ -196,6 +196,7 @@ extension VersionPart {
             run.didChangeRequest()
             if run.workflowTask.phase == .queued { change.effects.append(.workflowTaskQueued(run.id.index)) }
             if run.waitsForLimit { change.effects.append(.admissionChanged(run.id.index)) }
+            run.swift.requeueSteps()
             run.activities.requeue(&change)
             run.record(event, needsWorker: false, &change)
         }

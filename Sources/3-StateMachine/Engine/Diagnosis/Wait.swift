@@ -16,6 +16,7 @@ package struct Wait: Sendable {
         case key = 600
         case timedOut = 700, historyFull
         case restored = 760
+        case queuedStep = 860
 
         /// Whether runs that wait for this are stuck, or become so with time.
         package var mayBeStuck: Bool {
@@ -23,6 +24,7 @@ package struct Wait: Sendable {
                 || self == .messageLimit || self == .held || self == .otherShard || self == .lost
                 || self == .stepPaused || self == .stepInDoubt || self == .stepOverdue || self == .key
                 || self == .timedOut || self == .historyFull || self == .restored || self == .stepBlocked
+                || self == .queuedStep
         }
 
         /// Whether a worker may be busy with an attempt of such a run.
@@ -145,6 +147,7 @@ extension Execution {
             return Wait(
                 kind: .queuedWorkflowTask, queue: queue, cause: pinCause, sinceMilliseconds: task.scheduledMilliseconds)
         }
+        if let wait = swift.waitForStepSlot, activities.wait?.kind.mayBeStuck != true { return wait }
         if var wait = activities.wait {
             if wait.kind == .queuedActivity || wait.kind == .activity { wait.cause = pinCause }
             return kind == .activity ? asActivity.adjusted(wait) : wait

@@ -97,6 +97,7 @@ extension ExecutionCommand {
         case .answerStep(let command): type(of: command).requiredLevel
         case .dismissFailure(let command): type(of: command).requiredLevel
         case .judgeFailure(let command): type(of: command).requiredLevel
+        case .admitStep(let command): type(of: command).requiredLevel
         case .announceCode(let command): type(of: command).requiredLevel
         case .finishStep(let command): type(of: command).requiredLevel
         case .grantKey(let command): type(of: command).requiredLevel
@@ -201,6 +202,7 @@ extension ExecutionCommand {
         case .answerStep(let command): command.runTarget
         case .dismissFailure(let command): command.runTarget
         case .judgeFailure(let command): command.runTarget
+        case .admitStep(let command): command.runTarget
         case .announceCode(let command): command.runTarget
         case .finishStep(let command): command.runTarget
         case .grantKey(let command): command.runTarget
@@ -305,6 +307,7 @@ extension ExecutionCommand {
         case .answerStep(let command): command.needsNamespace
         case .dismissFailure(let command): command.needsNamespace
         case .judgeFailure(let command): command.needsNamespace
+        case .admitStep(let command): command.needsNamespace
         case .announceCode(let command): command.needsNamespace
         case .finishStep(let command): command.needsNamespace
         case .grantKey(let command): command.needsNamespace
@@ -409,6 +412,7 @@ extension ExecutionCommand {
         case .answerStep(let command): command.receivers(from: run)
         case .dismissFailure(let command): command.receivers(from: run)
         case .judgeFailure(let command): command.receivers(from: run)
+        case .admitStep(let command): command.receivers(from: run)
         case .announceCode(let command): command.receivers(from: run)
         case .finishStep(let command): command.receivers(from: run)
         case .grantKey(let command): command.receivers(from: run)
@@ -513,6 +517,7 @@ extension ExecutionCommand {
         case .answerStep(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .dismissFailure(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .judgeFailure(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .admitStep(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .announceCode(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .finishStep(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .grantKey(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
@@ -617,6 +622,7 @@ extension ExecutionCommand {
         case .answerStep(let command): command.expectedTasks
         case .dismissFailure(let command): command.expectedTasks
         case .judgeFailure(let command): command.expectedTasks
+        case .admitStep(let command): command.expectedTasks
         case .announceCode(let command): command.expectedTasks
         case .finishStep(let command): command.expectedTasks
         case .grantKey(let command): command.expectedTasks
@@ -721,6 +727,7 @@ extension ExecutionCommand {
         case .answerStep(let command): command.traits
         case .dismissFailure(let command): command.traits
         case .judgeFailure(let command): command.traits
+        case .admitStep(let command): command.traits
         case .announceCode(let command): command.traits
         case .finishStep(let command): command.traits
         case .grantKey(let command): command.traits
@@ -825,6 +832,7 @@ extension ExecutionCommand {
         case .answerStep(let command): try command.apply(in: engine, &change)
         case .dismissFailure(let command): try command.apply(in: engine, &change)
         case .judgeFailure(let command): try command.apply(in: engine, &change)
+        case .admitStep(let command): try command.apply(in: engine, &change)
         case .announceCode(let command): try command.apply(in: engine, &change)
         case .finishStep(let command): try command.apply(in: engine, &change)
         case .grantKey(let command): try command.apply(in: engine, &change)
@@ -1106,6 +1114,9 @@ extension ExecutionCommand {
     }
     @inlinable package static func judgeFailure(execution: Temporal.WorkflowExecution? = nil, isOutcome: Bool = false) -> Self {
         .judgeFailure(.init(execution: execution, isOutcome: isOutcome))
+    }
+    @inlinable package static func admitStep(run: LogIndex = 0, position: UInt32 = 0) -> Self {
+        .admitStep(.init(run: run, position: position))
     }
     @inlinable package static func announceCode(owner: NodeID = 0, workflows: [RegisteredCode] = []) -> Self {
         .announceCode(.init(owner: owner, workflows: workflows))

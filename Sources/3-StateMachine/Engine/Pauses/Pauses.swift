@@ -39,6 +39,7 @@ package struct PausePart: RunPart {
         if !change.injectedBugs.contains(.ignoresPauses) { run.activities.hold() }
         // While a worker has the task, the event is buffered. So that task cannot end the run, or continue it as new.
         run.record(event, needsWorker: false, &change)
+        run.swift.requeueSteps()
         run.swift.notifyOwner()
         return .done
     }
@@ -60,6 +61,7 @@ package struct PausePart: RunPart {
         follow(event, at: change.now)
         run.record(event, &change)
         run.activities.release(&change)
+        run.swift.requeueSteps()
         run.swift.notifyOwner()
         return .done
     }

@@ -80,8 +80,15 @@ package struct SlotPart: RunPart {
     private func wantedSlot(under limit: QueueSettings) -> Slot { wantedSlot(of: run.state.request, under: limit) }
 
     private func wantedSlot(of request: Temporal.StartWorkflowExecutionRequest, under limit: QueueSettings) -> Slot {
-        let type = request.workflowType.name
         let json = limit.keyLimit == nil ? nil : request.searchAttributes?.indexedFields[limit.attribute]?.data
+        return Slot(queue: request.workflowType.name, key: Self.key(of: json))
+    }
+
+    /// What the steps of a Swift run count and take turns by: the run's key, or else its fairness key.
+    var stepKey: String { run.request.runKey.map { Self.key(of: $0.data) } ?? run.priority().fairnessKey.text }
+
+    /// - Parameter json: the value of a search attribute.
+    private static func key(of json: [UInt8]?) -> String {
         let texts = (json.flatMap(SearchAttributeValue.init)?.scalars ?? []).map { scalar in
             switch scalar {
             case .text(let text): SearchAttributeValue.unescaped(text)
@@ -92,11 +99,11 @@ package struct SlotPart: RunPart {
             }
         }
         let key = texts.joined(separator: ",")
-        guard key.utf8.count > Self.keyByteCountMax || key.utf8.contains(0) else { return Slot(queue: type, key: key) }
+        guard key.utf8.count > Self.keyByteCountMax || key.utf8.contains(0) else { return key }
         var hash = StableHash()
         hash.add(key)
         let beginning = String(decoding: key.utf8.prefix(64).prefix { $0 != 0 }, as: UTF8.self)
-        return Slot(queue: type, key: "\(beginning)#\(String(hash.mixed, radix: 16))")
+        return "\(beginning)#\(String(hash.mixed, radix: 16))"
     }
 
     /// Whether the run may get its first task.

@@ -37,6 +37,8 @@ package struct SlotCounts: Equatable {
     private var running: [Name: Int] = [:]
     /// Runs, by their type.
     package private(set) var waiting: [UTF8Key: Int] = [:]
+    /// Swift steps, by their queue.
+    package private(set) var waitingSteps: [UTF8Key: Int] = [:]
 
     package subscript(name: Name) -> Int { running[name] ?? 0 }
     /// In no order.
@@ -45,7 +47,10 @@ package struct SlotCounts: Equatable {
     package var isFull: Bool { running.count >= Self.nameCountMax }
 
     package mutating func add(_ count: Int, to slot: Slot, isOfRuns: Bool) {
-        guard !slot.isAwaited else { return waiting.add(count, to: UTF8Key(slot.queue)) }
+        guard !slot.isAwaited else {
+            let queue = UTF8Key(slot.queue)
+            return isOfRuns ? waiting.add(count, to: queue) : waitingSteps.add(count, to: queue)
+        }
         running.add(count, to: Name(isOfRuns: isOfRuns, queue: slot.queue))
         running.add(count, to: Name(isOfRuns: isOfRuns, queue: slot.queue, key: slot.key))
     }
@@ -89,7 +94,7 @@ extension SlotPart {
     /// The slots that the store counts for this run.
     package var counted: [(slot: Slot, isOfRuns: Bool)] {
         let attempts = run.activities.open.compactMap(\.slot) + run.activities.lingering.compactMap(\.slot)
-        return attempts.map { ($0, false) } + (activeSlot.map { [($0, true)] } ?? [])
+        return (attempts + run.swift.stepSlots).map { ($0, false) } + (activeSlot.map { [($0, true)] } ?? [])
     }
 
     /// A slot that is on loan counts for the child alone, until the parent has it back.
@@ -106,9 +111,14 @@ extension SlotPart {
 
     /// Nil: the attempt is not counted.
     func attemptSlot(for activity: PendingActivity, _ rules: Rules) throws(ExecutionRejection) -> Slot? {
-        guard rules.ordersAndLimitsTasks, let namespace = run.namespace else { return nil }
-        let slot = Slot(
-            queue: activity.attributes.taskQueue.name, key: run.priority(activity.attributes.priority).fairnessKey.text)
+        guard rules.ordersAndLimitsTasks else { return nil }
+        let key = run.priority(activity.attributes.priority).fairnessKey.text
+        return try attemptSlot(Slot(queue: activity.attributes.taskQueue.name, key: key))
+    }
+
+    /// Throws unless the limits of its queue have room for the slot.
+    func attemptSlot(_ slot: Slot) throws(ExecutionRejection) -> Slot? {
+        guard let namespace = run.namespace else { return nil }
         guard let settings = namespace.settings(.activity, slot.queue), settings.isLimited else {
             if namespace.awaitsLimits { throw .awaitsRoom }
             return namespace.slotCounts.isFull ? nil : slot

@@ -80,7 +80,9 @@ extension Rules {
     /// The same for a command of a Swift run.
     func withoutNewFields(_ command: Command) -> Command {
         switch command {
-        case .checkpoint(var checkpoint) where !isLevel10:
+        case .checkpoint(var checkpoint) where !isLevel11:
+            checkpoint.slot = nil
+            if isLevel10 { return .checkpoint(checkpoint) }
             checkpoint.searchAttributes = [:]
             checkpoint.exhaustion = nil
             checkpoint.isFinal = false
@@ -89,6 +91,7 @@ extension Rules {
             return .checkpoint(checkpoint)
         case .delegation(var delegation) where !isLevel11:
             delegation.isCancellation = false
+            delegation.runKey = ""
             if isLevel10 { return .delegation(delegation) }
             delegation.options = nil
             delegation.onMaxAttempts = ""
@@ -98,6 +101,9 @@ extension Rules {
                 delegation.parentEnd = .unspecified
             }
             return .delegation(delegation)
+        case .end(var end) where !isLevel11:
+            end.next?.runKey = ""
+            return .end(end)
         default: return command
         }
     }

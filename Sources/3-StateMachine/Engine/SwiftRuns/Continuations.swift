@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralMessages
+import RaftoralTemporalMessages
 
 // Continue-as-new of Swift workflows. The run ends and the next one begins in one entry, so no message falls between them.
 extension SwiftPart {
@@ -12,10 +13,12 @@ extension SwiftPart {
         var unread = function.unreadMessages(at: next.unreadPositions)
         if change.rules.passesSignalsInOrder { unread = unread.ordered { $0.arrival < $1.arrival } }
         run.updates.release(updates: Set(unread.filter { $0.kind == .update }.map { UTF8Key($0.updateID) }), change)
+        var attributes = run.request.searchAttributes
+        if !next.runKey.isEmpty { attributes.setRunKey(Temporal.Payload(runKey: next.runKey)) }
         run.chain.continueAsNew(
             .init(
                 workflowType: .init(name: next.type), input: (next.input ?? .null).list, memo: run.request.memo,
-                searchAttributes: run.request.searchAttributes, cronSchedule: run.request.cronSchedule), 0, change)
+                searchAttributes: attributes, cronSchedule: run.request.cronSchedule), 0, change)
         run.successor?.state.function?.version = next.version
         run.successor?.signals = unread.filter { $0.kind == .signal }.map {
             .init(signalName: $0.name, input: $0.value.list, identity: ExecutionMachine.identity)

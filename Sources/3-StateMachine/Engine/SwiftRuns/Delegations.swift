@@ -40,6 +40,7 @@ extension SwiftCommands {
             }
             command.attributes = .startChildWorkflowExecutionCommandAttributes(child)
         }
+        if engine.rules.queuesSwiftSteps { command.giveKey(to: delegation, of: run) }
         if let problem = run.commands.problem(in: [command], change) { throw .invalid(problem.reason) }
         engine.update(run, &change) { run, change in
             var outcome = CommandOutcome()

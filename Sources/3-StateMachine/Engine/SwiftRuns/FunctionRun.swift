@@ -18,12 +18,18 @@ package struct SwiftPart: RunPart {
         /// The effects for the runtimes since the last `didChange`.
         var effects: [Effect] = []
         var streams = SwiftStreams()
+        /// The positions of the steps that have entered or left their step queues since then.
+        var requeuedSteps: [UInt32] = []
     }
 
     func didFetch() { run.swiftMemory.owner = activeOwner }
 
-    func didChange(in engine: ExecutionMachine, _: inout Change) {
+    func didChange(in engine: ExecutionMachine, _ change: inout Change) {
         guard run.isSwiftWorkflow else { return }
+        if !run.swiftMemory.requeuedSteps.isEmpty {
+            change.effects += run.swiftMemory.requeuedSteps.map { .queuedStepChanged(run.id.index, position: $0) }
+            run.swiftMemory.requeuedSteps = []
+        }
         engine.functionEffects.append(contentsOf: run.swiftMemory.effects)
         run.swiftMemory.effects.removeAll(keepingCapacity: true)
         guard activeOwner != run.swiftMemory.owner else { return }

@@ -19,6 +19,7 @@ struct SwiftCommands {
         case .checkpoint(let checkpoint):
             let (run, function) = try owned(checkpoint.run, checkpoint.epoch)
             var record = function.marking(HistoryEvent(checkpoint, change.context(in: engine.group)), checkpoint.call)
+            if let slot = checkpoint.slot { return try take(slot, for: record, in: run, function, &change) }
             if function.namesCalls, checkpoint.announcement > 0 {
                 if try function.known(record) != nil { return .alreadyRecorded }
                 try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))

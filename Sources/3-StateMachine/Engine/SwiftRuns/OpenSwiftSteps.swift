@@ -9,11 +9,18 @@ extension SwiftPart {
     /// An ended run keeps them, for the verdict on running it again.
     package var openSteps: [OpenSwiftStep] { run.state.openSwiftSteps }
 
-    var openByteCount: Int { openSteps.reduce(0) { $0 + 100 + $1.name.utf8.count + $1.id.utf8.count } }
+    var openByteCount: Int {
+        openSteps.reduce(0) { $0 + ($1.request == nil ? 100 : 300) + $1.name.utf8.count + $1.id.utf8.count }
+    }
+
+    func index(ofOpenStep position: UInt32) -> Int? {
+        let index = openSteps.partitioningIndex { $0.position >= position }
+        return index < openSteps.count && openSteps[index].position == position ? index : nil
+    }
 
     func followOpenSteps() { for step in openSteps { run.function?.openSteps[step.position] = step.view } }
 
-    /// - Parameter announcement: 0 for a step that pauses. A late copy has a lower one than the state.
+    /// - Parameter announcement: 0 for a step that pauses, or asks for a slot. A late copy has a lower one than the state.
     func open(_ record: HistoryEvent, announcement: UInt32) {
         let index = openSteps.partitioningIndex { $0.position >= record.position }
         if run.function?.openSteps[record.position] == nil {
@@ -30,8 +37,10 @@ extension SwiftPart {
     }
 
     func closeStep(at position: UInt32) {
-        guard run.function?.openSteps.removeValue(forKey: position) != nil else { return }
-        run.state.openSwiftSteps.removeAll { $0.position == position }
+        guard let index = index(ofOpenStep: position) else { return }
+        setSlot(nil, at: index)
+        run.function?.openSteps[position] = nil
+        run.state.openSwiftSteps.remove(at: index)
     }
 }
 
@@ -40,6 +49,7 @@ extension OpenSwiftStep {
         var step = OpenStep(name: name, call: CallMarks(text: marks, id: id) ?? CallMarks(), index: startedIndex)
         step.announcement = announcement
         step.attempt = attempt
+        step.slot = request?.view
         return step
     }
 }

@@ -22,9 +22,9 @@ extension SwiftPart {
         if let owner = activeOwner { engine.owners.remove(run.id.index, of: owner) }
     }
 
-    /// An event, a retry or an update that has come since the owner saw the function wait makes this void.
+    /// An event, a retry, a slot or an update that has come since the owner saw the function wait makes this void.
     func park(at eventCount: Int64) -> ExecutionResult {
-        if eventCount == run.history.count, !hasRetriedStep, !run.updates.areWaiting {
+        if eventCount == run.history.count, !hasRetriedStep, !holdsStepSlot, !run.updates.areWaiting {
             run.state.function?.parkedEventCount = eventCount
         }
         return .done

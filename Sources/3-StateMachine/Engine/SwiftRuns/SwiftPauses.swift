@@ -32,6 +32,7 @@ extension SwiftPart {
     func didClose(_ change: borrowing Change) {
         for pause in unfinishedPauses { abandonPause(at: pause.position, change) }
         run.function?.pauses = [:]
+        freeStepSlots()
     }
 
     func abandonPause(at position: UInt32, _ change: borrowing Change) {
@@ -104,7 +105,7 @@ extension SwiftPart {
     }
 
     /// The run needs its owner again, which may have parked it.
-    private func wake(at position: UInt32) {
+    func wake(at position: UInt32) {
         run.state.function?.parkedEventCount = 0
         run.swiftMemory.effects.append(.completed(run.id, position: position))
     }
@@ -131,6 +132,7 @@ extension SwiftCommands {
                 SwiftPause(
                     position: record.position, begunCount: record.begunCount, step: step, undoneKey: record.undoneKey))
             run.swift.open(record, announcement: 0)
+            if let index = run.swift.index(ofOpenStep: record.position) { run.swift.setSlot(nil, at: index) }
             run.trouble.clear(at: record.position)
             run.swiftMemory.effects.append(.waiting(run.id))
         }

@@ -16,6 +16,7 @@ extension SwiftPart {
 
     func stall(_ reason: String, _ change: borrowing Change) {
         run.trouble.didStall(change)
+        freeStepSlots()
         run.function?.stalled = reason
         run.state.function?.stalled = reason
         run.swiftMemory.effects.append(.stalled(run.id))
@@ -44,6 +45,7 @@ extension SwiftPart {
         run.state.function = FunctionState(function)
         run.state.function?.resumedEpoch = former.resumedEpoch
         run.state.function?.resumeRequestID = former.resumeRequestID
+        returnStepSlots()
         run.swiftMemory.effects.append(.execute(run.id))
     }
 

@@ -130,7 +130,7 @@ extension MirroredStep {
     init(_ step: OpenStep, at position: UInt32) {
         self.init(
             position: position, name: step.name, call: step.call, index: step.index, announcement: step.announcement,
-            attempt: step.attempt)
+            attempt: step.attempt, slot: step.slot)
     }
 }
 
@@ -139,6 +139,7 @@ extension OpenStep {
         self.init(name: step.name, call: step.call ?? CallMarks(), index: step.index)
         announcement = step.announcement
         attempt = step.attempt
+        slot = step.slot
     }
 }
 

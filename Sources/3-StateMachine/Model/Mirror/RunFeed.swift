@@ -69,7 +69,9 @@ package final class RunFeed {
             return true
         }
         delta.closedSteps = Self.update(&sentSteps, to: run.openSteps) { position, step in
-            guard page.takes(step.name.utf8.count + step.call.id.utf8.count) else { return false }
+            guard page.takes(step.name.utf8.count + step.call.id.utf8.count + (step.slot?.queue.utf8.count ?? 0)) else {
+                return false
+            }
             delta.openSteps.append(MirroredStep(step, at: position))
             return true
         }

@@ -183,6 +183,8 @@ struct Explanation {
         case .backlog:
             return "The task queue \(queue) has a backlog of \(tasks)."
                 + (isBusy ? " Some are running, and no worker asks for more." : " Its workers do not keep up.")
+        case .limit where group.kind == .queuedStep:
+            return "A rate or a limit of the step queue \(queue) holds its steps back."
         case .limit:
             return group.kind == .admission
                 ? "Runs of \(type) wait for \(name.isEmpty ? "their limit" : name)."
@@ -215,6 +217,7 @@ struct Explanation {
             return "\(group.cause == Wait.parent ? "its parent" : "workflow") \(name) in another shard"
         case .operation: return "operation \(name)"
         case .queued where group.kind == .queuedOperation: return "a handler of \(endpoint)"
+        case .queued where group.kind == .queuedStep: return "its turn in the step queue \(queue)"
         case .queued: return group.kind == .admission ? name : "a worker of \(queue)"
         case .workflowTask: return isSwift ? "its code" : "its workflow task"
         case .activity:

@@ -190,7 +190,7 @@ extension WaitReason {
     init(_ kind: Wait.Kind) {
         self =
             switch kind {
-            case .queuedWorkflowTask, .queuedActivity, .admission, .queuedOperation, .otherShard: .queued
+            case .queuedWorkflowTask, .queuedActivity, .admission, .queuedOperation, .otherShard, .queuedStep: .queued
             case .workflowTaskFails: .workflowTaskFails
             case .activityFails: .activityFails
             case .workflowTask: .workflowTask
@@ -220,7 +220,7 @@ extension WaitReason {
     /// Nil unless time alone makes such a wait stuck.
     fileprivate init?(overdue kind: Wait.Kind) {
         switch kind {
-        case .admission: self = .limit
+        case .admission, .queuedStep: self = .limit
         case .queuedOperation: self = .noHandler
         case .otherShard: self = .otherShard
         default: return nil

@@ -129,7 +129,7 @@ package struct QueueCalls: FeatureCalls {
                         [.int(number), .text(usage.limit.taskQueue), .int(QueueKind.activity.rawValue)]
                             + owned.taskValues
                     ) { $0.integer(0) }
-                    limits[place].waitingCount = UInt64(clamping: count ?? 0)
+                    limits[place].waitingCount += UInt64(clamping: count ?? 0)
                 }
                 return ListLimitsResponse(limits: limits).encoded()
             } completion: {
@@ -151,7 +151,8 @@ extension Namespace {
             var usage = LimitUsage(
                 limit: limit,
                 runningCount: UInt64(clamping: slotCounts[.init(isOfRuns: isOfRuns, queue: settings.name)]),
-                waitingCount: UInt64(clamping: isOfRuns ? slotCounts.waiting[UTF8Key(settings.name)] ?? 0 : 0))
+                waitingCount: UInt64(
+                    clamping: (isOfRuns ? slotCounts.waiting : slotCounts.waitingSteps)[UTF8Key(settings.name)] ?? 0))
             usage.limit.count = UInt32(clamping: count)
             return usage
         }

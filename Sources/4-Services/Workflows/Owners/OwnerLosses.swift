@@ -25,6 +25,9 @@ struct OwnerLosses {
             guard incarnation != 0, hosts?.has(moved.type, version: moved.version, on: former) != false else { return }
             byRun[run, default: Losses()].count += 1
             byRun[run]?.isNew = true
+        // A step that gets a slot has not got on yet.
+        case .completed(let run, let position) where !byRun.isEmpty && runs?.run(run)?.openSteps[position]?.slot != nil:
+            break
         case .checkpointRecorded(let run, _), .waiting(let run), .completed(let run, _), .ended(let run),
             .cancelRequested(let run),
             .forgotten(let run), .stalled(let run):

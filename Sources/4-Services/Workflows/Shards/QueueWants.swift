@@ -16,7 +16,7 @@ package struct QueueWants {
         guard let settings = limit.settings, let kind = TaskQueueKey.Kind(rawValue: settings.kind.rawValue) else {
             return
         }
-        queues = dispatcher.versions(of: TaskQueueKey(namespace.number, name: settings.name, kind: kind))
+        queues = dispatcher.sharers(of: TaskQueueKey(namespace.number, name: settings.name, kind: kind))
     }
 
     /// For the tasks in memory that could leave if they had slots.
@@ -29,7 +29,7 @@ package struct QueueWants {
             SlotWant(key: hash($0.key), count: Int64($0.value))
         }
         guard
-            queue.key.kind == .admission || queue.isPolled(within: .milliseconds(Self.pollPauseMilliseconds), now: now),
+            queue.key.kind.isAdmitted || queue.isPolled(within: .milliseconds(Self.pollPauseMilliseconds), now: now),
             queue.rates.whole.nextTaskAt < soon
         else { return wants }
         for lane in queue.lanes where queue.rates.ofKeys.nextTaskAt(of: lane.key, now: now) < soon {

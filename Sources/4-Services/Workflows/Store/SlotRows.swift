@@ -5,7 +5,7 @@ import RaftoralStorage
 
 /// The table `slot_counts`: the sums of the slots of all runs, so that a start reads no run for them.
 struct SlotRows {
-    private enum Kind: Int64 { case activities, runs, waitingRuns }
+    private enum Kind: Int64 { case activities, runs, waitingRuns, waitingSteps }
 
     private struct Row: Hashable {
         let namespace: Namespace.Number
@@ -19,7 +19,8 @@ struct SlotRows {
     mutating func add(_ count: Int, forSlotsOf run: Execution?) {
         guard let run else { return }
         for (slot, isOfRuns) in run.slot.counted {
-            let kind: Kind = slot.isAwaited ? .waitingRuns : isOfRuns ? .runs : .activities
+            let kind: Kind =
+                isOfRuns ? (slot.isAwaited ? .waitingRuns : .runs) : slot.isAwaited ? .waitingSteps : .activities
             let row = Row(
                 namespace: run.state.namespace, kind: kind.rawValue, queue: UTF8Key(slot.queue),
                 key: UTF8Key(slot.isAwaited ? "" : slot.key))
@@ -49,9 +50,12 @@ struct SlotRows {
     static func read(into totals: inout StoredTotals, from database: StateDatabase) throws(StorageError) {
         try database.each("SELECT namespace, kind, queue, key, count FROM slot_counts", []) { row in
             let kind = Kind(rawValue: row.integer(1))
-            let slot = Slot(queue: row.text(2), key: row.text(3), waitingMilliseconds: kind == .waitingRuns ? 1 : 0)
+            let (isAwaited, isOfRuns) = (
+                kind == .waitingRuns || kind == .waitingSteps, kind == .runs || kind == .waitingRuns
+            )
+            let slot = Slot(queue: row.text(2), key: row.text(3), waitingMilliseconds: isAwaited ? 1 : 0)
             totals.slots.append(
-                (Namespace.Number(clamping: row.integer(0)), slot, kind != .activities, Int(row.integer(4))))
+                (Namespace.Number(clamping: row.integer(0)), slot, isOfRuns, Int(row.integer(4))))
         }
     }
 }

@@ -40,6 +40,7 @@ struct StoredTask: Hashable {
         case .activity: .activity(position.run, scheduledEventID: position.scheduledEventID)
         case .admission: .admission(position.run)
         case .stalled: .stalled(position.run)
+        case .step: .step(position.run, position: UInt32(clamping: position.scheduledEventID))
         }
     }
 
@@ -185,6 +186,7 @@ struct HandOut: Sendable {
 /// - 5: an attempt of a Nexus operation that is due, with the id and name of its endpoint as `fairness_key`. For a
 ///   callback to a URL that has the origin, and `event` its negated number. `poll` has the path of its URL.
 /// - 6: the workflow task of a stalled function, with its last try as `due_ms`, and a hash of its cause as `fairness_key`.
+/// - 7: a Swift step that waits in a step queue, with its position as `event`.
 /// - 90: a callback that keeps failing, by origin.
 /// - 91: a notice for the verdict, with the `closed_ms` of its run as `due_ms`, its cause as `poll` and the type as
 ///   `pin`. `priority` is 1 for a lost callback, 2 for a run near a limit, and 3 for one terminated at a limit.
@@ -254,6 +256,7 @@ extension Execution {
         case .activity(_, let id): activities.element(ofEvent: id).flatMap(waitingTask)
         case .admission: waitingAdmission
         case .stalled: stalledTask
+        case .step(_, let position): swift.queuedStep(at: position).flatMap(waitingTask)
         case .query: nil
         }
     }
@@ -286,9 +289,23 @@ extension Execution {
             priority: priority)
     }
 
+    private func waitingTask(_ step: OpenSwiftStep) -> StoredTask? {
+        guard let slot = step.request?.slot else { return nil }
+        var priority = priority()
+        priority.fairnessKey = UTF8Key(slot.key)
+        return StoredTask(
+            queue: TaskQueueKey(state.namespace, name: slot.queue, kind: .step),
+            position: .init(
+                dueMilliseconds: slot.waitingMilliseconds, run: id.index, scheduledEventID: Int64(step.position)),
+            attempt: 0, priority: priority)
+    }
+
     var taskRows: [TaskRow] {
-        guard !isHeld, workflowTask.phase != .idle || !activities.isEmpty || waitsForLimit else { return [] }
-        var rows = ([stalledTask ?? waitingWorkflowTask, waitingAdmission] + activities.open.map(waitingTask))
+        let steps = swift.queuedSteps.map(waitingTask)
+        guard !isHeld, workflowTask.phase != .idle || !activities.isEmpty || waitsForLimit || !steps.isEmpty else {
+            return []
+        }
+        var rows = ([stalledTask ?? waitingWorkflowTask, waitingAdmission] + activities.open.map(waitingTask) + steps)
             .compactMap {
                 $0.map(TaskRow.init)
             }

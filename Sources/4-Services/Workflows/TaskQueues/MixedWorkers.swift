@@ -48,7 +48,7 @@ extension TaskQueue {
             switch task {
             case .activity(_, let eventID): Int(run.activities.element(ofEvent: eventID)?.returnCount ?? 0)
             case .workflow: Int(run.stall.trouble?.count ?? 0)
-            case .admission, .stalled, .query: 0
+            case .admission, .stalled, .step, .query: 0
             }
         guard tryCount > 0, !isSticky else { return }
         let polls = pollers.filter { run.sdk.admits($0.sdkFormat) }

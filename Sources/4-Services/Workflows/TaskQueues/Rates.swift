@@ -8,6 +8,8 @@ struct RateLimit {
     private var asked: Double?
     private var askedAt: Nanoseconds = 0
     private var lastTaskAt: Nanoseconds?
+    /// The time that a test has skipped since the last task.
+    private var leaps: Nanoseconds = 0
 
     /// What Go's and Java's SDKs send for no limit.
     static let unlimited: Double = 100_000
@@ -30,14 +32,17 @@ struct RateLimit {
     /// When the next task may leave.
     var nextTaskAt: Nanoseconds {
         guard let interval else { return 0 }
-        return perSecond == 0 ? .max : lastTaskAt.map { $0 + interval } ?? 0
+        return perSecond == 0 ? .max : lastTaskAt.map { $0 + interval - min($0 + interval, leaps) } ?? 0
     }
 
     /// A timer that is a little late does not lower the rate.
     mutating func spend(now: Nanoseconds) {
         guard perSecond != nil else { return }
         lastTaskAt = max(nextTaskAt, now - min(now, .milliseconds(10)))
+        leaps = 0
     }
+
+    mutating func leap(_ duration: Nanoseconds) { leaps += min(duration, .max - leaps) }
 }
 
 /// When each fairness key of a queue with a rate for its keys may hand out its next task.
@@ -58,6 +63,10 @@ struct KeyRates {
         if times.count >= pruneCount { prune(now: now) }
     }
 
+    var isEmpty: Bool { times.isEmpty }
+
+    mutating func leap(_ duration: Nanoseconds) { times = times.mapValues { $0 - min($0, duration) } }
+
     mutating func prune(now: Nanoseconds) {
         times = times.filter { $0.value > now }
         pruneCount = 2 * times.count + 64
@@ -70,6 +79,9 @@ final class QueueRates {
     var ofKeys = KeyRates()
     /// Only in a spread namespace.
     var turns: RateTurns?
+
+    /// New rates would hold no task back for longer.
+    func areIdle(now: Nanoseconds) -> Bool { ofKeys.isEmpty && (whole.nextTaskAt <= now || whole.perSecond == 0) }
 }
 
 /// Events each second, over the last 15 to 30 s.

@@ -1,10 +1,11 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 
 // Which task leaves next. The engine refuses what would exceed a limit, so the dispatcher only has to avoid proposing that.
 extension TaskDispatcher {
-    /// Runs of one type whose admissions are proposed at the same time.
+    /// Runs of one type, or steps of one queue, whose admissions are proposed at the same time.
     private static let admissionCountMax = 256
 
     func match(_ queue: TaskQueue) {
@@ -18,7 +19,7 @@ extension TaskDispatcher {
                 wakeAt = min(wakeAt, notices.announce(priority: entry.stored.priority.level, in: queue))
                 break
             }
-            if queue.key.kind == .admission { admit(entry, of: queue) } else { handOut(entry, of: queue) }
+            if queue.key.kind.isAdmitted { admit(entry, of: queue) } else { handOut(entry, of: queue) }
             // A proposal that fails at once has put its task back. The next one would fail likewise.
             if entries[entry.task]?.queue === queue {
                 watched.insert(queue.key)
@@ -29,6 +30,7 @@ extension TaskDispatcher {
         readBacklog(of: queue)
         queue.timer?.cancel()
         queue.timer = nil
+        queue.wakeAt = wakeAt
         guard wakeAt < .max else { return }
         queue.timer = node.clock.schedule(after: wakeAt - min(wakeAt, now) + delay(of: queue)) {
             [weak weakTarget, weak queue] in
@@ -48,15 +50,15 @@ extension TaskDispatcher {
 
     /// Whether a task could leave but for its fairness key.
     func isOpen(_ queue: TaskQueue) -> Bool {
-        if queue.key.kind != .admission, !queue.hasWorkers { return false }
-        if !queue.range.isWhole, queue.key.kind == .activity,
+        if !queue.key.kind.isAdmitted, !queue.hasWorkers { return false }
+        if !queue.range.isWhole, queue.key.kind.hasRates,
             engine.namespaces[number: queue.key.namespace]?.awaitsLimits == true
         {
             watched.insert(queue.key)
             return false
         }
         let promised = queue.promised.isEmpty ? 0 : queue.promised.values.reduce(0, +)
-        return (queue.key.kind != .admission || promised < Self.admissionCountMax)
+        return (!queue.key.kind.isAdmitted || promised < Self.admissionCountMax)
             && hasRoom(in: queue, key: nil, promised: promised)
     }
 
@@ -109,7 +111,7 @@ extension TaskDispatcher {
     /// The task counts for the limits of its queue until the returned function is called.
     func promise(_ task: StoredTask) -> (() -> Void)? {
         guard let queue = existingQueue(destination(of: task)),
-            queue.settings?.isLimited == true || queue.key.kind == .admission
+            queue.settings?.isLimited == true || queue.key.kind.isAdmitted
         else {
             return nil
         }
@@ -119,7 +121,7 @@ extension TaskDispatcher {
     }
 
     func followSettings(of key: TaskQueueKey) {
-        let (settings, all) = (engine.settings(of: key), versions(of: key))
+        let (settings, all) = (engine.settings(of: key), sharers(of: key))
         for queue in all {
             if settings?.tasksPerSecondPerKey != queue.settings?.tasksPerSecondPerKey {
                 queue.rates.ofKeys = KeyRates()
@@ -127,17 +129,24 @@ extension TaskDispatcher {
             queue.settings = settings
             for level in queue.levels { level?.resumeSearch() }
         }
-        // A free slot goes to the version that has waited longest.
-        for queue in all.count > 1 ? all.ordered(by: { $0.servedAt < $1.servedAt }) : all { match(queue) }
+        // A free slot goes to the queue that has waited longest. The others would only race it for the same slot.
+        var isTaken = false
+        for queue in all.count > 1 ? all.ordered(by: { $0.servedAt < $1.servedAt }) : all {
+            if isTaken { watched.insert(queue.key) } else { match(queue) }
+            isTaken = isTaken || !queue.promised.isEmpty
+        }
     }
 
-    // MARK: - Runs that wait for a limit
+    // MARK: - Runs and Swift steps that wait for a slot
 
     /// No worker polls these queues, so a new leader checks them at its next tick.
     func resumeAdmissions() {
         for namespace in engine.namespaces.all {
             for type in namespace.slotCounts.waiting.keys.ordered() {
                 watched.insert(queue(TaskQueueKey(namespace.number, name: type.text, kind: .admission)).key)
+            }
+            for name in namespace.slotCounts.waitingSteps.keys.ordered() {
+                watched.insert(queue(TaskQueueKey(namespace.number, name: name.text, kind: .step)).key)
             }
         }
     }
@@ -154,10 +163,29 @@ extension TaskDispatcher {
             ])
     }
 
+    private var stepQueues: [TaskQueue] { queues.values.filter { $0.key.kind == .step }.ordered { $0.key < $1.key } }
+
+    /// For the clock of tests. Nil: no step waits for a rate.
+    var timeToNextStep: Nanoseconds? { stepQueues.map(\.wakeAt).filter { $0 < .max }.min().map { $0 - min($0, now) } }
+
+    /// Lets time pass for the rates of Swift steps.
+    func leap(_ duration: Nanoseconds) {
+        for queue in stepQueues {
+            queue.rates.whole.leap(duration)
+            queue.rates.ofKeys.leap(duration)
+            match(queue)
+        }
+    }
+
     private func admit(_ entry: TaskQueue.Entry, of queue: TaskQueue) {
         remove(entry.task, hasLeft: true)
         let release = promise(entry.stored)
-        group.propose(.admit(run: entry.stored.position.run)) { [weak weakTarget] result in
+        var command = ExecutionCommand.admit(run: entry.stored.position.run)
+        if case .step(let run, let position) = entry.task {
+            command = .admitStep(run: run, position: position)
+            spend(entry.stored.priority, of: queue)
+        }
+        group.propose(command) { [weak weakTarget] result in
             release?()
             guard let tasks = weakTarget?.object, tasks.queues[queue.key] === queue else { return }
             if (try? result.get()) != .done { tasks.enqueueAgain(entry, mayStick: false, isFirst: true) }

@@ -28,10 +28,17 @@ extension TaskDispatcher {
         ([.unversioned] + (routing(of: queue)?.members ?? [])).compactMap { existingQueue(queue.of($0)) }
     }
 
-    /// Versions that share a rate take turns: the one that has waited longest wakes first.
+    /// The queues in memory that have the same limits and rates: those of the versions, and that of the Swift steps.
+    func sharers(of queue: TaskQueueKey) -> [TaskQueue] {
+        guard queue.kind.hasRates else { return versions(of: queue) }
+        let all = versions(of: TaskQueueKey(queue.namespace, name: queue.name, kind: .activity))
+        return existingQueue(TaskQueueKey(queue.namespace, name: queue.name, kind: .step)).map { all + [$0] } ?? all
+    }
+
+    /// Queues that share a rate take turns: the one that has waited longest wakes first.
     func delay(of queue: TaskQueue) -> Nanoseconds {
-        let earlier = versions(of: queue.key).count {
-            $0.servedAt < queue.servedAt && $0.taskCount > 0 && $0.hasWorkers
+        let earlier = sharers(of: queue.key).count {
+            $0.servedAt < queue.servedAt && $0.taskCount > 0 && ($0.hasWorkers || $0.key.kind.isAdmitted)
         }
         return earlier == 0 ? 0 : .milliseconds(UInt64(min(earlier + 1, 8)))
     }
@@ -65,7 +72,7 @@ extension TaskQueueKey.Kind {
         switch self {
         case .workflow: .workflow
         case .activity: .activity
-        case .admission, .stalled: nil
+        case .admission, .stalled, .step: nil
         }
     }
 }

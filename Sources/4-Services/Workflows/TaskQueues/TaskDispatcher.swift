@@ -158,6 +158,9 @@ package final class TaskDispatcher {
                 withdraw(.workflow(index))
                 withdraw(.stalled(index))
             case .admissionChanged(let index): followAdmission(of: index)
+            case .queuedStepChanged(let index, let position):
+                withdraw(.step(index, position: position))
+                enqueue(.step(index, position: position))
             case .queueChanged(let namespace, let kind, let name):
                 followSettings(
                     of: TaskQueueKey(namespace, name: name, kind: .init(rawValue: kind.rawValue) ?? .workflow))
@@ -236,7 +239,7 @@ package final class TaskDispatcher {
     func queue(_ key: TaskQueueKey) -> TaskQueue {
         if let queue = existingQueue(key) { return queue }
         let queue = TaskQueue(key, isUnread: !knowsAllQueues)
-        if let other = versions(of: key).first { queue.rates = other.rates }
+        if let other = sharers(of: key).first { queue.rates = other.rates }
         queue.settings = engine.settings(of: key)
         queue.stalls?.limits = engine.namespaces[number: key.namespace]?.runLimits
         queue.range = engine.namespaces[number: key.namespace]?.range ?? .whole
@@ -397,7 +400,8 @@ package final class TaskDispatcher {
         let isCrowded = queues.count > node.limits.node.queuedTaskCountMax / 8
         let unused = queues.values.filter { queue in
             !queue.hasWorkers && (queue.polledAt == 0 || now > queue.polledAt + Self.pollerMemory)
-                && (queue.key.kind == .admission ? queue.isEmpty : isCrowded || queue.taskCount == 0)
+                && (queue.key.kind.isAdmitted ? queue.isEmpty : isCrowded || queue.taskCount == 0)
+                && (queue.key.kind != .step || queue.rates.areIdle(now: now))
                 && queue.promised.isEmpty
         }
         if unused.contains(where: { !$0.isEmpty }) { knowsAllQueues = false }

@@ -12,6 +12,12 @@ package struct TaskQueueKey: Hashable, Comparable {
         case admission = 3
         /// The workflow tasks of stalled functions. No worker polls it, and it has no settings.
         case stalled = 6
+        /// Swift steps that wait for a slot. No worker polls it, and it shares the limits and rates of the activities of its name.
+        case step = 7
+
+        /// An entry of the leader takes the place of a poll.
+        var isAdmitted: Bool { self == .admission || self == .step }
+        var hasRates: Bool { self == .activity || self == .step }
     }
 
     package let namespace: Namespace.Number
@@ -59,7 +65,8 @@ package struct TaskQueueKey: Hashable, Comparable {
 
 extension ExecutionMachine {
     func settings(of queue: TaskQueueKey) -> QueueSettings? {
-        namespaces[number: queue.namespace]?.settings(QueueKind(rawValue: queue.kind.rawValue), queue.name)
+        namespaces[number: queue.namespace]?.settings(
+            queue.kind == .step ? .activity : QueueKind(rawValue: queue.kind.rawValue), queue.name)
     }
 }
 
@@ -71,12 +78,14 @@ enum QueuedTask: Hashable {
     case admission(LogIndex)
     /// A workflow task that waits for a reason to be tried again.
     case stalled(LogIndex)
+    /// A Swift step that waits for a slot.
+    case step(LogIndex, position: UInt32)
     /// A question about a run, by its number.
     case query(UInt64)
 
     var run: LogIndex? {
         switch self {
-        case .workflow(let run), .activity(let run, _), .admission(let run), .stalled(let run): run
+        case .workflow(let run), .activity(let run, _), .admission(let run), .stalled(let run), .step(let run, _): run
         case .query: nil
         }
     }
@@ -86,6 +95,7 @@ enum QueuedTask: Hashable {
         switch self {
         case .workflow(let run), .admission(let run), .stalled(let run): run.rawValue.mixed(seed: seed)
         case .activity(let run, let eventID): (run.rawValue ^ UInt64(bitPattern: eventID) &<< 44).mixed(seed: seed)
+        case .step(let run, let position): (run.rawValue ^ UInt64(position) &<< 44).mixed(seed: seed)
         case .query(let number): (~number).mixed(seed: seed)
         }
     }
@@ -123,7 +133,7 @@ package final class TaskQueue {
     /// No search for further fairness keys begins earlier.
     var searchAt: Nanoseconds = 0
     var settings: QueueSettings? { didSet { rates.whole.configured = settings?.tasksPerSecond } }
-    /// All versions of a task queue have the same ones.
+    /// All versions of a task queue, and its Swift steps, have the same ones.
     var rates = QueueRates()
     /// When a task last left.
     var servedAt: Nanoseconds = 0
@@ -164,6 +174,8 @@ package final class TaskQueue {
     var hintedAt: Nanoseconds?
     /// Matches again when the rate allows it.
     var timer: (any ScheduledTimer)?
+    /// The time of that timer; `.max` without one.
+    var wakeAt = Nanoseconds.max
     package var added = RecentRate()
     package var dispatched = RecentRate()
 

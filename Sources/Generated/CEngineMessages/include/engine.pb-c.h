@@ -63,6 +63,7 @@ typedef struct Raftoral__Engine__Slot Raftoral__Engine__Slot;
 typedef struct Raftoral__Engine__LingeringAttempt Raftoral__Engine__LingeringAttempt;
 typedef struct Raftoral__Engine__SlotLoan Raftoral__Engine__SlotLoan;
 typedef struct Raftoral__Engine__AdmitRun Raftoral__Engine__AdmitRun;
+typedef struct Raftoral__Engine__AdmitStep Raftoral__Engine__AdmitStep;
 typedef struct Raftoral__Engine__EndCount Raftoral__Engine__EndCount;
 typedef struct Raftoral__Engine__ChangeDeployment Raftoral__Engine__ChangeDeployment;
 typedef struct Raftoral__Engine__CopySettings Raftoral__Engine__CopySettings;
@@ -148,6 +149,7 @@ typedef struct Raftoral__Engine__WorkflowPause Raftoral__Engine__WorkflowPause;
 typedef struct Raftoral__Engine__AttachedRequest Raftoral__Engine__AttachedRequest;
 typedef struct Raftoral__Engine__FunctionState Raftoral__Engine__FunctionState;
 typedef struct Raftoral__Engine__OpenSwiftStep Raftoral__Engine__OpenSwiftStep;
+typedef struct Raftoral__Engine__StepSlotRequest Raftoral__Engine__StepSlotRequest;
 typedef struct Raftoral__Engine__SwiftPause Raftoral__Engine__SwiftPause;
 typedef struct Raftoral__Engine__ParentExecution Raftoral__Engine__ParentExecution;
 typedef struct Raftoral__Engine__PendingChild Raftoral__Engine__PendingChild;
@@ -395,6 +397,7 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANSWER_STEP = 500,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DISMISS_FAILURE = 520,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_JUDGE_FAILURE = 830,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ADMIT_STEP = 860,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANNOUNCE_CODE = 540,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_FINISH_STEP = 580,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_GRANT_KEY = 600,
@@ -693,6 +696,10 @@ struct  Raftoral__Engine__ExecutionCommand
      * this one from protocol level 11 on
      */
     Raftoral__Engine__JudgeFailure *judge_failure;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__AdmitStep *admit_step;
     Raftoral__Engine__AnnounceCode *announce_code;
     Raftoral__Engine__FinishStep *finish_step;
     Raftoral__Engine__GrantKey *grant_key;
@@ -1590,6 +1597,20 @@ struct  Raftoral__Engine__AdmitRun
 };
 #define RAFTORAL__ENGINE__ADMIT_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__admit_run__descriptor) \
+    , 0, 0 }
+
+
+/*
+ * Grants a Swift step the slot for which it waits.
+ */
+struct  Raftoral__Engine__AdmitStep
+{
+  ProtobufCMessage base;
+  uint64_t run;
+  uint32_t position;
+};
+#define RAFTORAL__ENGINE__ADMIT_STEP__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__admit_step__descriptor) \
     , 0, 0 }
 
 
@@ -3804,7 +3825,7 @@ struct  Raftoral__Engine__FunctionState
 
 
 /*
- * A Swift step without an outcome that has paused, or that its owner has announced.
+ * A Swift step without an outcome that has paused, that its owner has announced, or that has asked for a slot.
  */
 struct  Raftoral__Engine__OpenSwiftStep
 {
@@ -3822,10 +3843,38 @@ struct  Raftoral__Engine__OpenSwiftStep
    */
   uint32_t attempt;
   uint64_t started_index;
+  /*
+   * from protocol level 11 on
+   */
+  Raftoral__Engine__StepSlotRequest *request;
 };
 #define RAFTORAL__ENGINE__OPEN_SWIFT_STEP__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__open_swift_step__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, NULL }
+
+
+/*
+ * The last request of a Swift step to a step queue. raftoral.StepSlot explains the fields.
+ */
+struct  Raftoral__Engine__StepSlotRequest
+{
+  ProtobufCMessage base;
+  uint32_t number;
+  uint32_t attempt;
+  uint64_t remaining_milliseconds;
+  protobuf_c_boolean may_have_begun;
+  /*
+   * none: the step has given it back
+   */
+  Raftoral__Engine__Slot *slot;
+  /*
+   * its place in the queue
+   */
+  int64_t asked_milliseconds;
+};
+#define RAFTORAL__ENGINE__STEP_SLOT_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__step_slot_request__descriptor) \
+    , 0, 0, 0, 0, NULL, 0 }
 
 
 /*
@@ -5358,6 +5407,25 @@ Raftoral__Engine__AdmitRun *
                       const uint8_t       *data);
 void   raftoral__engine__admit_run__free_unpacked
                      (Raftoral__Engine__AdmitRun *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__AdmitStep methods */
+void   raftoral__engine__admit_step__init
+                     (Raftoral__Engine__AdmitStep         *message);
+size_t raftoral__engine__admit_step__get_packed_size
+                     (const Raftoral__Engine__AdmitStep   *message);
+size_t raftoral__engine__admit_step__pack
+                     (const Raftoral__Engine__AdmitStep   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__admit_step__pack_to_buffer
+                     (const Raftoral__Engine__AdmitStep   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__AdmitStep *
+       raftoral__engine__admit_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__admit_step__free_unpacked
+                     (Raftoral__Engine__AdmitStep *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__EndCount methods */
 void   raftoral__engine__end_count__init
@@ -6910,6 +6978,25 @@ Raftoral__Engine__OpenSwiftStep *
 void   raftoral__engine__open_swift_step__free_unpacked
                      (Raftoral__Engine__OpenSwiftStep *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__StepSlotRequest methods */
+void   raftoral__engine__step_slot_request__init
+                     (Raftoral__Engine__StepSlotRequest         *message);
+size_t raftoral__engine__step_slot_request__get_packed_size
+                     (const Raftoral__Engine__StepSlotRequest   *message);
+size_t raftoral__engine__step_slot_request__pack
+                     (const Raftoral__Engine__StepSlotRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__step_slot_request__pack_to_buffer
+                     (const Raftoral__Engine__StepSlotRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__StepSlotRequest *
+       raftoral__engine__step_slot_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__step_slot_request__free_unpacked
+                     (Raftoral__Engine__StepSlotRequest *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SwiftPause methods */
 void   raftoral__engine__swift_pause__init
                      (Raftoral__Engine__SwiftPause         *message);
@@ -7619,6 +7706,9 @@ typedef void (*Raftoral__Engine__SlotLoan_Closure)
 typedef void (*Raftoral__Engine__AdmitRun_Closure)
                  (const Raftoral__Engine__AdmitRun *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__AdmitStep_Closure)
+                 (const Raftoral__Engine__AdmitStep *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__EndCount_Closure)
                  (const Raftoral__Engine__EndCount *message,
                   void *closure_data);
@@ -7874,6 +7964,9 @@ typedef void (*Raftoral__Engine__FunctionState_Closure)
 typedef void (*Raftoral__Engine__OpenSwiftStep_Closure)
                  (const Raftoral__Engine__OpenSwiftStep *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__StepSlotRequest_Closure)
+                 (const Raftoral__Engine__StepSlotRequest *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__SwiftPause_Closure)
                  (const Raftoral__Engine__SwiftPause *message,
                   void *closure_data);
@@ -8020,6 +8113,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__slot__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__lingering_attempt__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__slot_loan__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__admit_run__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__admit_step__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__end_count__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__change_deployment__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__copy_settings__descriptor;
@@ -8105,6 +8199,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__workflow_pause__descri
 extern const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__open_swift_step__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__step_slot_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__swift_pause__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor;

@@ -315,10 +315,11 @@ struct  Raftoral__MirroredStep
   uint64_t index;
   uint32_t announcement;
   uint32_t attempt;
+  Raftoral__StepSlot *slot;
 };
 #define RAFTORAL__MIRRORED_STEP__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__mirrored_step__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, NULL }
 
 
 /*

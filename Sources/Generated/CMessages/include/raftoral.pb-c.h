@@ -82,6 +82,7 @@ typedef struct Raftoral__NextRun Raftoral__NextRun;
 typedef struct Raftoral__WorkflowCheckpoint Raftoral__WorkflowCheckpoint;
 typedef struct Raftoral__WorkflowCheckpoint__SearchAttributesEntry Raftoral__WorkflowCheckpoint__SearchAttributesEntry;
 typedef struct Raftoral__EmittedBatch Raftoral__EmittedBatch;
+typedef struct Raftoral__StepSlot Raftoral__StepSlot;
 typedef struct Raftoral__CallMarks Raftoral__CallMarks;
 typedef struct Raftoral__StepExhaustion Raftoral__StepExhaustion;
 typedef struct Raftoral__OwnerChange Raftoral__OwnerChange;
@@ -122,6 +123,7 @@ typedef struct Raftoral__CreateRateRequest Raftoral__CreateRateRequest;
 typedef struct Raftoral__CreateRateResponse Raftoral__CreateRateResponse;
 typedef struct Raftoral__DeclaredLimit Raftoral__DeclaredLimit;
 typedef struct Raftoral__DeclareRequest Raftoral__DeclareRequest;
+typedef struct Raftoral__DeclaredSchedule Raftoral__DeclaredSchedule;
 typedef struct Raftoral__DeclareResponse Raftoral__DeclareResponse;
 typedef struct Raftoral__LiftOverrideRequest Raftoral__LiftOverrideRequest;
 typedef struct Raftoral__LiftOverrideResponse Raftoral__LiftOverrideResponse;
@@ -1775,10 +1777,14 @@ struct  Raftoral__NextRun
    * a `temporal.api.common.v1.Header`. From protocol level 11 on
    */
   ProtobufCBinaryData header;
+  /*
+   * for limits. Empty: that of the run. From protocol level 11 on
+   */
+  char *run_key;
 };
 #define RAFTORAL__NEXT_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__next_run__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, NULL, 0,NULL, {0,NULL} }
+    , (char *)protobuf_c_empty_string, 0, NULL, 0,NULL, {0,NULL}, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__WorkflowCheckpoint__SearchAttributesEntry
@@ -1843,6 +1849,10 @@ struct  Raftoral__WorkflowCheckpoint
   size_t n_search_attributes;
   Raftoral__WorkflowCheckpoint__SearchAttributesEntry **search_attributes;
   /*
+   * this is no outcome: the step asks for a slot, or gives it back. From protocol level 11 on
+   */
+  Raftoral__StepSlot *slot;
+  /*
    * What the last attempt of a step has emitted; 0: nothing. From protocol level 11 on.
    */
   /*
@@ -1856,7 +1866,7 @@ struct  Raftoral__WorkflowCheckpoint
 };
 #define RAFTORAL__WORKFLOW_CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_checkpoint__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, NULL, 0, 0,NULL, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, NULL, 0, 0,NULL, NULL, 0, 0 }
 
 
 /*
@@ -1890,6 +1900,42 @@ struct  Raftoral__EmittedBatch
 #define RAFTORAL__EMITTED_BATCH__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__emitted_batch__descriptor) \
     , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, NULL }
+
+
+/*
+ * The slot of a step queue that one attempt of a Swift step needs. It has all that a replay needs to go on waiting.
+ */
+struct  Raftoral__StepSlot
+{
+  ProtobufCMessage base;
+  /*
+   * empty: the step neither has a slot nor waits for one
+   */
+  char *queue;
+  /*
+   * of the step's requests, the highest one counts
+   */
+  uint32_t number;
+  /*
+   * from 1
+   */
+  uint32_t attempt;
+  /*
+   * of the duration of the step's retry policy; 0: it has none
+   */
+  uint64_t remaining_milliseconds;
+  /*
+   * an earlier execution may have begun this attempt
+   */
+  protobuf_c_boolean may_have_begun;
+  /*
+   * only the cluster sets it
+   */
+  protobuf_c_boolean is_granted;
+};
+#define RAFTORAL__STEP_SLOT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__step_slot__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0 }
 
 
 /*
@@ -2151,10 +2197,14 @@ struct  Raftoral__Delegation
    * of such a call: becomes `RunObjects.salt`, unless the run has one
    */
   Raftoral__Payload *salt;
+  /*
+   * of a child, for limits. Empty: it may inherit one. From protocol level 11 on
+   */
+  char *run_key;
 };
 #define RAFTORAL__DELEGATION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__delegation__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, RAFTORAL__PARENT_END__PARENT_END_UNSPECIFIED, 0, 0, (char *)protobuf_c_empty_string, NULL, NULL, 0, {0,NULL}, 0,NULL, NULL }
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, RAFTORAL__PARENT_END__PARENT_END_UNSPECIFIED, 0, 0, (char *)protobuf_c_empty_string, NULL, NULL, 0, {0,NULL}, 0,NULL, NULL, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -2891,10 +2941,42 @@ struct  Raftoral__DeclareRequest
    */
   size_t n_schedules;
   ProtobufCBinaryData *schedules;
+  size_t n_swift_schedules;
+  Raftoral__DeclaredSchedule **swift_schedules;
 };
 #define RAFTORAL__DECLARE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__declare_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, 0,NULL }
+
+
+/*
+ * The schedule of a Swift workflow without an input. Its id is the app, a slash and the type.
+ */
+struct  Raftoral__DeclaredSchedule
+{
+  ProtobufCMessage base;
+  char *workflow_type;
+  /*
+   * for its runs, as long as the cluster knows no host of the type
+   */
+  uint32_t version;
+  char *cron;
+  /*
+   * empty: UTC
+   */
+  char *time_zone;
+  /*
+   * a time is left out while the previous run is open. Otherwise it waits
+   */
+  protobuf_c_boolean skips_overlap;
+  /*
+   * for limits; empty: none
+   */
+  char *run_key;
+};
+#define RAFTORAL__DECLARED_SCHEDULE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__declared_schedule__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__DeclareResponse
@@ -5519,6 +5601,25 @@ Raftoral__EmittedBatch *
 void   raftoral__emitted_batch__free_unpacked
                      (Raftoral__EmittedBatch *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__StepSlot methods */
+void   raftoral__step_slot__init
+                     (Raftoral__StepSlot         *message);
+size_t raftoral__step_slot__get_packed_size
+                     (const Raftoral__StepSlot   *message);
+size_t raftoral__step_slot__pack
+                     (const Raftoral__StepSlot   *message,
+                      uint8_t             *out);
+size_t raftoral__step_slot__pack_to_buffer
+                     (const Raftoral__StepSlot   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__StepSlot *
+       raftoral__step_slot__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__step_slot__free_unpacked
+                     (Raftoral__StepSlot *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__CallMarks methods */
 void   raftoral__call_marks__init
                      (Raftoral__CallMarks         *message);
@@ -6214,6 +6315,25 @@ Raftoral__DeclareRequest *
                       const uint8_t       *data);
 void   raftoral__declare_request__free_unpacked
                      (Raftoral__DeclareRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__DeclaredSchedule methods */
+void   raftoral__declared_schedule__init
+                     (Raftoral__DeclaredSchedule         *message);
+size_t raftoral__declared_schedule__get_packed_size
+                     (const Raftoral__DeclaredSchedule   *message);
+size_t raftoral__declared_schedule__pack
+                     (const Raftoral__DeclaredSchedule   *message,
+                      uint8_t             *out);
+size_t raftoral__declared_schedule__pack_to_buffer
+                     (const Raftoral__DeclaredSchedule   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__DeclaredSchedule *
+       raftoral__declared_schedule__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__declared_schedule__free_unpacked
+                     (Raftoral__DeclaredSchedule *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__DeclareResponse methods */
 void   raftoral__declare_response__init
@@ -7678,6 +7798,9 @@ typedef void (*Raftoral__WorkflowCheckpoint_Closure)
 typedef void (*Raftoral__EmittedBatch_Closure)
                  (const Raftoral__EmittedBatch *message,
                   void *closure_data);
+typedef void (*Raftoral__StepSlot_Closure)
+                 (const Raftoral__StepSlot *message,
+                  void *closure_data);
 typedef void (*Raftoral__CallMarks_Closure)
                  (const Raftoral__CallMarks *message,
                   void *closure_data);
@@ -7797,6 +7920,9 @@ typedef void (*Raftoral__DeclaredLimit_Closure)
                   void *closure_data);
 typedef void (*Raftoral__DeclareRequest_Closure)
                  (const Raftoral__DeclareRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__DeclaredSchedule_Closure)
+                 (const Raftoral__DeclaredSchedule *message,
                   void *closure_data);
 typedef void (*Raftoral__DeclareResponse_Closure)
                  (const Raftoral__DeclareResponse *message,
@@ -8691,6 +8817,7 @@ extern const ProtobufCMessageDescriptor raftoral__next_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__search_attributes_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__emitted_batch__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__step_slot__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__call_marks__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__step_exhaustion__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__owner_change__descriptor;
@@ -8731,6 +8858,7 @@ extern const ProtobufCMessageDescriptor raftoral__create_rate_request__descripto
 extern const ProtobufCMessageDescriptor raftoral__create_rate_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__declared_limit__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__declare_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__declared_schedule__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__declare_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__lift_override_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__lift_override_response__descriptor;

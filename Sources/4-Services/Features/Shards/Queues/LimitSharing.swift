@@ -50,7 +50,7 @@ final class LimitSharing: EffectJob {
         for effect in effects {
             switch effect {
             case .queueChanged(let number, _, _): reporters[number]?.reportSoon()
-            case .admissionChanged(let index), .activityQueued(let index, _):
+            case .admissionChanged(let index), .activityQueued(let index, _), .queuedStepChanged(let index, _):
                 if let run = dispatcher.engine.run(index) { reporters[run.state.namespace]?.reportSoon() }
             default: continue
             }

@@ -33,7 +33,7 @@ final class RateSharing {
             _ = clock.schedule(after: 0) {
                 turns.take(delays?.count == wishes.count ? delays : nil, now: clock.now)
                 queue.rates.whole.fraction = turns.aloneUntil == nil ? 1 : queue.range.fraction
-                for version in dispatcher?.versions(of: queue.key).ordered(by: { $0.servedAt < $1.servedAt }) ?? [] {
+                for version in dispatcher?.sharers(of: queue.key).ordered(by: { $0.servedAt < $1.servedAt }) ?? [] {
                     dispatcher?.match(version)
                 }
             }

@@ -129,7 +129,7 @@ place "$fresh" Sources/1-Foundations/Base/Generated SDKName.swift
 protoc --proto_path=proto --proto_path=proto/temporal --include_imports --descriptor_set_out="$fresh/descriptors.bin" raftoral.proto \
     diagnosis.proto groups.proto sign_in.proto transfer.proto export.proto lists.proto workflowservice.proto operatorservice.proto \
     messaging.proto grpc/health/v1/health.proto grpc/reflection/v1/reflection.proto grpc/reflection/v1alpha/reflection.proto jobs.proto \
-    steps.proto objects.proto timeline.proto
+    steps.proto objects.proto timeline.proto owners.proto
 embed "$fresh/descriptors.bin" proto/ raftoral_descriptor_set $generated/CMessages descriptors
 
 # What the HTTP API reads and writes JSON by, and the list of the page's files.

@@ -60,6 +60,7 @@ public final class ExecutionMachine {
     /// Not 0: the leader has yet to resume the attempts that this entry has released.
     package internal(set) var releasedIndex: LogIndex = 0
     package internal(set) var catalog = CodeCatalog()
+    package internal(set) var workers = WorkerRegistry()
     var stoppedMilliseconds: Int64 = 0
     public internal(set) var rules = Rules.oldest
     public internal(set) var resetPieces = ResetPieces()
@@ -315,7 +316,10 @@ public final class ExecutionMachine {
         run.state.expiresMilliseconds = shorter(
             run.state.chainExpiresMilliseconds, timeout == 0 ? 0 : run.state.firstTaskMilliseconds + timeout)
         run.state.limitsBox = scope.runLimits.map { .limits($0) }
-        if run.isSwiftWorkflow { run.swift.takeRules(rules) }
+        if run.isSwiftWorkflow {
+            run.swift.takeRules(rules)
+            run.swift.enterQueue(workers, in: scope.number)
+        }
         insert(run)
         return run
     }

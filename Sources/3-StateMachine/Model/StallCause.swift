@@ -11,6 +11,11 @@ package enum StallCause: String, CaseIterable {
     case fullHistory = "the history is full"
     /// The run's code has trapped, or has blocked the loop. No new owner tries again, until an operator resumes the run.
     case fatal = "the run has stopped a node"
+    /// The same for workers: one was lost while it executed nothing else.
+    case fatalToWorkers = "the run has stopped its workers"
+
+    /// Only an operator ends the stall.
+    package var isFatal: Bool { self == .fatal || self == .fatalToWorkers }
 
     package init?(reason: String) {
         guard let cause = Self.allCases.first(where: { reason.hasPrefix($0.rawValue) }) else { return nil }

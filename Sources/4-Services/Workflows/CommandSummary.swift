@@ -132,6 +132,7 @@ package struct CommandSummary {
         case .startActivity(let command): concerns(command.run)
         case .advance(let command): concerns(command.run)
         case .completeWorkflowTask(let command): concerns(command.token.run)
+        case .moveRun(let command): concerns(command.run)
         case .grantKey(let command): concerns(command.run)
         case .deleteObject(let command): destroys(command.objectID)
         case .correctObject(let command): destroys(command.objectID)
@@ -142,7 +143,9 @@ package struct CommandSummary {
         case .returnWorkflowTask, .returnActivity, .reclaimTask, .adoptFunctions, .resetPiece, .raiseLevel,
             .announceQuery, .park, .timeZone, .putEndpoint, .endNexusAttempt, .completeOperation,
             .resendCallbacks,
-            .admit, .admitStep, .endCount, .batchStep, .reportTrouble, .announceCode:
+            .admit, .admitStep, .endCount, .batchStep, .reportTrouble, .announceCode, .registerWorker, .leadWorkers,
+            .endWorker,
+            .forgetWorker:
             concerns(LogIndex?.none)
         }
     }

@@ -88,7 +88,7 @@ extension ReplayReport {
                 guard let history = try await describe(request).map({ WorkflowHistory($0) }) else { continue }
                 checkedCount += 1
                 // No deployment resumes such a run, and its replay could end this process, too.
-                let isFatal = StallCause(reason: run.stalled) == .fatal
+                let isFatal = StallCause(reason: run.stalled)?.isFatal == true
                 guard let reason = isFatal ? run.stalled : try await check(history) else { continue }
                 divergences.append(
                     Divergence(

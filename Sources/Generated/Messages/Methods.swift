@@ -259,5 +259,8 @@ extension Method {
         Method("/raftoral.ObjectService/PreviewCorrection", role: .operator_, audit: .none, namespace: .existing, whenUnready: .leaves, size: .largeAnswer, target: "namespace=1 key=3"),
         Method("/raftoral.ObjectService/CorrectObject", role: .operator_, audit: .admin, namespace: .existing, whenUnready: .leaves, target: "namespace=1 key=3"),
         Method("/raftoral.TimelineService/GetTimeline", role: .reader, audit: .none, namespace: .existing, whenUnready: .leaves, size: .largeAnswer, target: "namespace=1 workflowId=2 runId=3"),
+        Method("/raftoral.OwnerService/OpenSession", role: .worker, audit: .work, namespace: .existing, node: .leader, whenUnready: .fails, target: "namespace=1"),
+        Method("/raftoral.OwnerService/ExchangeRuns", role: .worker, audit: .work, namespace: .existing, node: .leader, whenUnready: .fails, size: .largeAnswer, target: "namespace=1"),
+        Method("/raftoral.OwnerService/CloseSession", role: .worker, audit: .work, namespace: .existing, node: .leader, whenUnready: .fails, target: "namespace=1"),
     ]
 }

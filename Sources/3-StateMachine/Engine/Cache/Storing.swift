@@ -100,7 +100,7 @@ extension ExecutionMachine {
             closedGroupIDs: namespaces.stubs.closedGroups, doubtedIndex: doubtedIndex,
             stoppedMilliseconds: stoppedMilliseconds, catalog: catalog.all, jumps: namespaces.jumps.all,
             jumpNoticeMilliseconds: namespaces.jumps.noticeMilliseconds, skippedCount: skippedIndexCount,
-            restoredIndex: restoredIndex, releasedIndex: releasedIndex)
+            restoredIndex: restoredIndex, releasedIndex: releasedIndex, workers: workers.stored)
     }
 
     // MARK: - Loading
@@ -114,6 +114,7 @@ extension ExecutionMachine {
         skippedIndexCount = stored.skippedCount
         (restoredIndex, releasedIndex) = (stored.restoredIndex, stored.releasedIndex)
         catalog = CodeCatalog(all: stored.catalog)
+        workers = WorkerRegistry(stored.workers)
         answers.watermark = stored.watermarkMilliseconds
         remembered.newestForgotten = stored.newestForgotten
         namespaces.restore(records, highestNumber: stored.highestNamespace, hasDefault: !stored.lacksDefault)

@@ -31,6 +31,12 @@ package struct TroublePart: RunPart {
         if change.rules.recordsTroubles { run.state.trouble = Trouble(sinceMilliseconds: change.now, position: .max) }
     }
 
+    func didLoseWorkers(_ count: UInt32, _ change: borrowing Change) {
+        run.state.trouble = Trouble(
+            count: Int32(clamping: count), sinceMilliseconds: change.now, failureType: Wait.lostWorkers,
+            message: "\(count) workers have vanished while they executed it", position: .max)
+    }
+
     /// - Parameter new: the failure, without a count and a time.
     func note(_ new: Trouble, of task: PendingWorkflowTask, _ change: borrowing Change) {
         guard change.rules.recordsTroubles else { return }

@@ -43,6 +43,8 @@ package struct Wait: Sendable {
     package static let refusedCall = "refused call"
     package static let fullHistory = "full history"
     package static let stoppedNode = "stopped node"
+    package static let stoppedWorkers = "stopped workers"
+    package static let lostWorkers = "lost workers"
     package static let runningLimit = "running workflows"
     package static let result = "result"
     package static let parent = "parent"
@@ -98,6 +100,7 @@ package struct Wait: Sendable {
         case .refusedCall: refusedCall
         case .fullHistory: fullHistory
         case .fatal: stoppedNode
+        case .fatalToWorkers: stoppedWorkers
         case nil: ""
         }
     }

@@ -165,6 +165,7 @@ package struct SwiftPart: RunPart {
     /// Adds what the function has had recorded.
     func add(_ record: HistoryEvent, _ change: borrowing Change) {
         run.history.append(record)
+        didAdvance()
         run.trouble.clear(at: record.position)
         if !record.failure.isEmpty { abandonPause(at: record.position, change) }
         forgetPause(at: record.position)
@@ -271,6 +272,8 @@ extension FunctionState {
         next.hasFinalFailure = false
         next.unexecutedEpoch = 0
         next.resumedEpoch = 0
+        next.lossCount = 0
+        next.releasedIndex = 0
         return next
     }
 }

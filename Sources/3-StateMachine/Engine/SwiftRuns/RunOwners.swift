@@ -1,7 +1,7 @@
 import RaftoralModel
 import RaftoralBase
 
-/// The incarnation of a node that owns a run.
+/// The incarnation of a node that owns a run. A worker always has the incarnation 1, and a queue 0.
 package struct RunOwner: Equatable, Sendable {
     package var node: NodeID
     package var incarnation: Incarnation
@@ -11,9 +11,10 @@ package struct RunOwner: Equatable, Sendable {
 
 extension SwiftPart {
     /// Nil unless a function has to be executed: not before its time, not while it is parked, and not after its end.
+    /// A stalled run keeps its owner, because the next one tries again. In a queue it waits for an operator.
     package var activeOwner: RunOwner? {
         guard let function = run.state.function, run.isRunning, run.state.firstTaskMilliseconds == 0,
-            function.parkedEventCount != run.history.count
+            function.parkedEventCount != run.history.count, !function.owner.isQueue || function.stalled.isEmpty
         else { return nil }
         return RunOwner(node: function.owner, incarnation: function.ownerIncarnation)
     }
@@ -95,7 +96,7 @@ struct RunOwners {
 }
 
 extension ExecutionMachine {
-    /// The nodes that runs of functions need, in order.
+    /// The nodes, queues and workers that have runs of functions, in order.
     public var functionOwners: [NodeID] { owners.nodes }
 
     /// Nil also when the run is only in the store.

@@ -22,7 +22,7 @@ extension SwiftPart {
     var isFull: Bool { endsSafely && run.isRunning && stallCause == .fullHistory }
 
     /// Another cause must not replace the mark of a run that has stopped a node.
-    var stallsWhenTooLong: Bool { endsSafely && stallCause != .fatal }
+    var stallsWhenTooLong: Bool { endsSafely && stallCause?.isFatal != true }
 
     func stallForLength(_ change: borrowing Change) {
         let limit = change.limits.historyByteCountPerRunMax

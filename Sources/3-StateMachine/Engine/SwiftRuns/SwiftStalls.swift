@@ -4,7 +4,7 @@ import RaftoralMessages
 import RaftoralModel
 import RaftoralTemporalMessages
 
-// A stalled run is not executed. Each new owner tries again, since it may have other code, unless the run has stopped a node.
+// A stalled run is not executed. Each new owner tries again, since it may have other code, unless the run has stopped its owner.
 extension SwiftPart {
     /// Why the run needs an operator; empty when it does not.
     package var stallReason: String {
@@ -38,7 +38,7 @@ extension SwiftPart {
         function.owner = change.newOwner
         function.ownerIncarnation = change.newOwnerIncarnation
         function.epoch = Epoch(function.epoch.rawValue + 1)
-        if !rules.resumesStalledRuns || StallCause(reason: function.stalled) != .fatal {
+        if !rules.resumesStalledRuns || StallCause(reason: function.stalled)?.isFatal != true {
             function.stalled = ""
             run.trouble.clear()
         }
@@ -46,6 +46,7 @@ extension SwiftPart {
         run.state.function?.resumedEpoch = former.resumedEpoch
         run.state.function?.resumeRequestID = former.resumeRequestID
         returnStepSlots()
+        run.state.function?.lossCount = former.lossCount
         run.swiftMemory.effects.append(.execute(run.id))
     }
 

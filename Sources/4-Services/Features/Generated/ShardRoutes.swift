@@ -117,5 +117,8 @@ extension Shards {
         locate(PreviewCorrectionRequest.self)
         locate(CorrectObjectRequest.self)
         locate(GetTimelineRequest.self) { $0.workflowID }
+        locate(OpenSessionRequest.self)
+        locate(ExchangeRunsRequest.self)
+        locate(CloseSessionRequest.self)
     }
 }

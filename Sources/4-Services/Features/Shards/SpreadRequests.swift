@@ -121,3 +121,7 @@ extension String {
         set { self = String(decoding: newValue, as: UTF8.self) }
     }
 }
+
+extension OpenSessionRequest: KeyedRequest { var shardKey: ShardKey { .hash(key.shard) } }
+extension ExchangeRunsRequest: KeyedRequest { var shardKey: ShardKey { .hash(key.shard) } }
+extension CloseSessionRequest: KeyedRequest { var shardKey: ShardKey { .hash(key.shard) } }

@@ -63,6 +63,16 @@ public final class ClusterChannel {
         begin(path, request, kind: kind, timeout: timeout, metadata: metadata, completion: completion)
     }
 
+    /// As a call of the kind `.once`, but to the leader where it is known.
+    package func callOnceAtLeader<Request: WireMessage, Response: WireMessage>(
+        _ path: String, _ request: Request, timeout: Nanoseconds,
+        completion: @escaping (Result<Response, GRPCStatus>) -> Void
+    ) {
+        // Its first attempt begins later.
+        begin(path, request, kind: .once, timeout: timeout, metadata: Metadata(), completion: completion)
+            .prefersLeader = true
+    }
+
     @discardableResult
     private func begin<Request: WireMessage, Response: WireMessage>(
         _ path: String, _ request: Request, kind: CallKind, timeout: Nanoseconds?, metadata: Metadata,
@@ -149,7 +159,7 @@ public final class ClusterChannel {
         let now = environment.clock.now
         guard !isClosed else { return call.end(GRPCStatus(.unavailable, "the channel to the cluster was closed")) }
         if let deadline = call.deadline, deadline <= now { return call.giveUp() }
-        guard let peer = set.next(prefersLeader: call.kind == .write, tried: call.tried, now: now) else {
+        guard let peer = set.next(prefersLeader: call.prefersLeader, tried: call.tried, now: now) else {
             return pause(call)
         }
         if !call.hasProbed, set.isUnprovenLeader(peer, tried: call.tried) { return probe(peer, for: call, at: now) }
@@ -349,6 +359,7 @@ private struct AttemptFailure {
 /// A call between its attempts.
 private final class PendingCall {
     let kind: CallKind
+    var prefersLeader: Bool
     let deadline: Nanoseconds?
     var retriesUntil: Nanoseconds
     var tried: Set<HostPort> = []
@@ -409,6 +420,7 @@ private final class PendingCall {
 
     init(kind: CallKind, deadline: Nanoseconds?, retriesUntil: Nanoseconds) {
         self.kind = kind
+        prefersLeader = kind == .write
         self.deadline = deadline
         self.retriesUntil = retriesUntil
     }

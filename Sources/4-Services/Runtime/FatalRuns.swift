@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralLibC
 
 /// The runs whose code has trapped on this node, or was blocking its loop when it ended. Each has a file in the data directory,
 /// until the cluster has stalled it. A kill or a power loss writes none. Used on any thread.
@@ -17,8 +18,17 @@ package final class FatalRuns: Sendable {
 
     private static let witness: Void = TrapNote.install {
         guard let suspect else { return TrapSuspects.noteTrap() }
-        suspect.blame(StepScope.isInside ? "the body of a step has trapped" : "its code has trapped")
+        let deed = StepScope.isInside ? "the body of a step has trapped" : "its code has trapped"
+        guard suspect.scheduler.fatalRuns == nil else { return suspect.blame(deed) }
+        // A worker has no directory. No logger is safe in a signal handler.
+        let line =
+            "✗ Run \(suspect.run) of workflow \(suspect.workflowID.debugDescription), of the type "
+            + "\(suspect.workflowType.debugDescription), ends this process: \(deed).\n"
+        writeToStandardError(line)
     }
+
+    /// From now on, a trap in the tasks of a run is blamed on that run.
+    package static func watchTraps() { witness }
 
     package let suspects = TrapSuspects()
     private let disk: any Disk
@@ -27,7 +37,7 @@ package final class FatalRuns: Sendable {
     package init(disk: any Disk, directory: String) {
         self.disk = disk
         self.directory = directory
-        Self.witness
+        Self.watchTraps()
     }
 
     /// Blocks. A file that a power loss has cut short has no UUID, and so belongs to no run.
@@ -93,3 +103,5 @@ extension LoopOccupant {
     package func blame() { executor.blame("its code has blocked the event loop") }
     package func forgive() { executor.scheduler.fatalRuns?.remove(run) }
 }
+
+private func writeToStandardError(_ text: String) { _ = write(STDERR_FILENO, text, text.utf8.count) }

@@ -188,6 +188,7 @@ final class RunExecution {
     var isRunning: Bool { state == .running }
     /// The code is only checked against what is recorded.
     var isCheck: Bool { runtime.onRest != nil }
+    var hasRecordedItsSteps: Bool { unfinishedWorkCount == 0 && retries.isEmpty }
     var hasWaits: Bool { !waits.isEmpty }
 
     /// A replay that checks the code does nothing that is not recorded: it waits for it, and it never comes.
@@ -434,7 +435,7 @@ final class RunExecution {
     // MARK: - The end
 
     func didEndTask() {
-        if hasTask { runtime.taskEnded() }
+        if hasTask { runtime.taskEnded(of: id) }
         hasTask = false
     }
 

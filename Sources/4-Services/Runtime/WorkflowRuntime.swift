@@ -62,6 +62,10 @@ public final class WorkflowRuntime {
     public var onMessage: ((RunID, String) -> Void)?
     /// Hears of each run that has lost its place while it only waits.
     public var onPark: ((RunID) -> Void)?
+    /// Hears when a run may have come to only wait.
+    package var onOnlyWaits: ((RunID) -> Void)?
+    /// Hears when the tasks of a parked run have ended. Until then one may come back from an actor, with work to do.
+    package var onVacated: ((RunID) -> Void)?
     /// Whether all nodes can read a failure that has passed the codec.
     package var encodesFailures: () -> Bool = { false }
     /// An injected bug.
@@ -214,7 +218,14 @@ public final class WorkflowRuntime {
     /// From now on no attempt begins. True when those that have begun have ended, and are recorded.
     package func finishSteps() -> Bool {
         scheduler.isFinishing.store(true, ordering: .relaxed)
-        return executions.values.allSatisfy { $0.unfinishedWorkCount == 0 && $0.retries.isEmpty }
+        return executions.values.allSatisfy(\.hasRecordedItsSteps)
+    }
+
+    /// Whether another owner could take the run now, and would repeat nothing. False for a parked run: see `onVacated`.
+    package func isSettled(_ id: RunID) -> Bool {
+        guard let execution = executions[id] else { return !parked.contains(id) }
+        return execution.hasRecordedItsSteps && scheduler.isIdle(execution.executor)
+            && (execution.isRunning || execution.run.isPaused)
     }
 
     /// The idempotency key of the step that this node has begun last, unless it has a record.
@@ -245,6 +256,7 @@ public final class WorkflowRuntime {
     public var executingRunCount: Int { executions.count }
     public var queuedRunCount: Int { queued.count }
     public var parkedRunCount: Int { parked.count }
+    package var slotlessRunCount: Int { slotless.count }
 
     /// Why a run that this node owns does not execute here; nil when it does, or is none of this node's.
     public func waitingReason(of id: RunID) -> String? {
@@ -410,6 +422,7 @@ public final class WorkflowRuntime {
     func rested(_ execution: RunExecution) {
         guard executions[execution.id] === execution else { return }
         resting.insert(execution.id)
+        onOnlyWaits?(execution.id)
         startQueued()
     }
 
@@ -437,7 +450,10 @@ public final class WorkflowRuntime {
         slotless.remove(execution.id)
     }
 
-    func taskEnded() { taskCount -= 1 }
+    func taskEnded(of id: RunID) {
+        taskCount -= 1
+        if let onVacated, parked.contains(id) { onVacated(id) }
+    }
 
     func reportMisuse(_ run: RunID, _ kind: HistoryEventKind, _ key: String, _ misuse: WorkflowMisuse) {
         onMisuse?(run, "the \(kind) \"\(key)\" was not run: \(misuse)")

@@ -592,6 +592,366 @@ void   raftoral__engine__announce_code__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__announce_code__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__stored_workers__init
+                     (Raftoral__Engine__StoredWorkers         *message)
+{
+  static const Raftoral__Engine__StoredWorkers init_value = RAFTORAL__ENGINE__STORED_WORKERS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__stored_workers__get_packed_size
+                     (const Raftoral__Engine__StoredWorkers *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__stored_workers__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__stored_workers__pack
+                     (const Raftoral__Engine__StoredWorkers *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__stored_workers__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__stored_workers__pack_to_buffer
+                     (const Raftoral__Engine__StoredWorkers *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__stored_workers__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__StoredWorkers *
+       raftoral__engine__stored_workers__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__StoredWorkers *)
+     protobuf_c_message_unpack (&raftoral__engine__stored_workers__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__stored_workers__free_unpacked
+                     (Raftoral__Engine__StoredWorkers *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__stored_workers__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__queued_code__init
+                     (Raftoral__Engine__QueuedCode         *message)
+{
+  static const Raftoral__Engine__QueuedCode init_value = RAFTORAL__ENGINE__QUEUED_CODE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__queued_code__get_packed_size
+                     (const Raftoral__Engine__QueuedCode *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__queued_code__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__queued_code__pack
+                     (const Raftoral__Engine__QueuedCode *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__queued_code__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__queued_code__pack_to_buffer
+                     (const Raftoral__Engine__QueuedCode *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__queued_code__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__QueuedCode *
+       raftoral__engine__queued_code__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__QueuedCode *)
+     protobuf_c_message_unpack (&raftoral__engine__queued_code__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__queued_code__free_unpacked
+                     (Raftoral__Engine__QueuedCode *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__queued_code__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__registered_worker__init
+                     (Raftoral__Engine__RegisteredWorker         *message)
+{
+  static const Raftoral__Engine__RegisteredWorker init_value = RAFTORAL__ENGINE__REGISTERED_WORKER__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__registered_worker__get_packed_size
+                     (const Raftoral__Engine__RegisteredWorker *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__registered_worker__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__registered_worker__pack
+                     (const Raftoral__Engine__RegisteredWorker *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__registered_worker__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__registered_worker__pack_to_buffer
+                     (const Raftoral__Engine__RegisteredWorker *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__registered_worker__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__RegisteredWorker *
+       raftoral__engine__registered_worker__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__RegisteredWorker *)
+     protobuf_c_message_unpack (&raftoral__engine__registered_worker__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__registered_worker__free_unpacked
+                     (Raftoral__Engine__RegisteredWorker *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__registered_worker__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__register_worker__init
+                     (Raftoral__Engine__RegisterWorker         *message)
+{
+  static const Raftoral__Engine__RegisterWorker init_value = RAFTORAL__ENGINE__REGISTER_WORKER__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__register_worker__get_packed_size
+                     (const Raftoral__Engine__RegisterWorker *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__register_worker__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__register_worker__pack
+                     (const Raftoral__Engine__RegisterWorker *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__register_worker__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__register_worker__pack_to_buffer
+                     (const Raftoral__Engine__RegisterWorker *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__register_worker__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__RegisterWorker *
+       raftoral__engine__register_worker__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__RegisterWorker *)
+     protobuf_c_message_unpack (&raftoral__engine__register_worker__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__register_worker__free_unpacked
+                     (Raftoral__Engine__RegisterWorker *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__register_worker__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__lead_workers__init
+                     (Raftoral__Engine__LeadWorkers         *message)
+{
+  static const Raftoral__Engine__LeadWorkers init_value = RAFTORAL__ENGINE__LEAD_WORKERS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__lead_workers__get_packed_size
+                     (const Raftoral__Engine__LeadWorkers *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__lead_workers__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__lead_workers__pack
+                     (const Raftoral__Engine__LeadWorkers *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__lead_workers__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__lead_workers__pack_to_buffer
+                     (const Raftoral__Engine__LeadWorkers *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__lead_workers__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__LeadWorkers *
+       raftoral__engine__lead_workers__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__LeadWorkers *)
+     protobuf_c_message_unpack (&raftoral__engine__lead_workers__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__lead_workers__free_unpacked
+                     (Raftoral__Engine__LeadWorkers *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__lead_workers__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__end_worker__init
+                     (Raftoral__Engine__EndWorker         *message)
+{
+  static const Raftoral__Engine__EndWorker init_value = RAFTORAL__ENGINE__END_WORKER__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__end_worker__get_packed_size
+                     (const Raftoral__Engine__EndWorker *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__end_worker__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__end_worker__pack
+                     (const Raftoral__Engine__EndWorker *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__end_worker__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__end_worker__pack_to_buffer
+                     (const Raftoral__Engine__EndWorker *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__end_worker__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__EndWorker *
+       raftoral__engine__end_worker__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__EndWorker *)
+     protobuf_c_message_unpack (&raftoral__engine__end_worker__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__end_worker__free_unpacked
+                     (Raftoral__Engine__EndWorker *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__end_worker__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__forget_worker__init
+                     (Raftoral__Engine__ForgetWorker         *message)
+{
+  static const Raftoral__Engine__ForgetWorker init_value = RAFTORAL__ENGINE__FORGET_WORKER__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__forget_worker__get_packed_size
+                     (const Raftoral__Engine__ForgetWorker *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__forget_worker__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__forget_worker__pack
+                     (const Raftoral__Engine__ForgetWorker *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__forget_worker__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__forget_worker__pack_to_buffer
+                     (const Raftoral__Engine__ForgetWorker *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__forget_worker__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ForgetWorker *
+       raftoral__engine__forget_worker__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ForgetWorker *)
+     protobuf_c_message_unpack (&raftoral__engine__forget_worker__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__forget_worker__free_unpacked
+                     (Raftoral__Engine__ForgetWorker *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__forget_worker__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__move_run__init
+                     (Raftoral__Engine__MoveRun         *message)
+{
+  static const Raftoral__Engine__MoveRun init_value = RAFTORAL__ENGINE__MOVE_RUN__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__move_run__get_packed_size
+                     (const Raftoral__Engine__MoveRun *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__move_run__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__move_run__pack
+                     (const Raftoral__Engine__MoveRun *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__move_run__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__move_run__pack_to_buffer
+                     (const Raftoral__Engine__MoveRun *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__move_run__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__MoveRun *
+       raftoral__engine__move_run__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__MoveRun *)
+     protobuf_c_message_unpack (&raftoral__engine__move_run__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__move_run__free_unpacked
+                     (Raftoral__Engine__MoveRun *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__move_run__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__split_group__init
                      (Raftoral__Engine__SplitGroup         *message)
 {
@@ -6574,7 +6934,7 @@ void   raftoral__engine__answer_step__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[101] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[106] =
 {
   {
     "start",
@@ -7788,6 +8148,66 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "register_worker",
+    900,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, register_worker),
+    &raftoral__engine__register_worker__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lead_workers",
+    901,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, lead_workers),
+    &raftoral__engine__lead_workers__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "end_worker",
+    902,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, end_worker),
+    &raftoral__engine__end_worker__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "forget_worker",
+    903,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, forget_worker),
+    &raftoral__engine__forget_worker__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "move_run",
+    904,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, move_run),
+    &raftoral__engine__move_run__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -7836,19 +8256,23 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   52,   /* field[52] = end_nexus_attempt */
   97,   /* field[97] = end_resuming */
   72,   /* field[72] = end_split */
+  103,   /* field[103] = end_worker */
   70,   /* field[70] = expire_runs */
   7,   /* field[7] = fail_workflow_task */
   90,   /* field[90] = finish_step */
   77,   /* field[77] = forget_answers */
   80,   /* field[80] = forget_update */
+  104,   /* field[104] = forget_worker */
   91,   /* field[91] = grant_key */
   11,   /* field[11] = heartbeat */
   66,   /* field[66] = hold_run */
   64,   /* field[64] = import_run */
   69,   /* field[69] = import_schedule */
   99,   /* field[99] = judge_failure */
+  102,   /* field[102] = lead_workers */
   61,   /* field[61] = limit_namespace */
   65,   /* field[65] = mark_run */
+  105,   /* field[105] = move_run */
   30,   /* field[30] = park */
   33,   /* field[33] = patch_schedule */
   54,   /* field[54] = pause */
@@ -7858,6 +8282,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   75,   /* field[75] = receive_message */
   20,   /* field[20] = reclaim_task */
   26,   /* field[26] = register_namespace */
+  101,   /* field[101] = register_worker */
   95,   /* field[95] = release_restored */
   67,   /* field[67] = release_run */
   43,   /* field[43] = report_trouble */
@@ -7892,7 +8317,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[30 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[31 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -7924,7 +8349,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 780, 98 },
   { 830, 99 },
   { 860, 100 },
-  { 0, 101 }
+  { 900, 101 },
+  { 0, 106 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -7934,10 +8360,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  101,
+  106,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  30,  raftoral__engine__execution_command__number_ranges,
+  31,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8616,7 +9042,7 @@ const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor =
   (ProtobufCMessageInit) raftoral__engine__announce_query__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[18] =
+static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[19] =
 {
   {
     "level",
@@ -8834,6 +9260,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "workers",
+    900,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MachineState, workers),
+    &raftoral__engine__stored_workers__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__machine_state__field_indices_by_name[] = {
   12,   /* field[12] = catalog */
@@ -8854,8 +9292,9 @@ static const unsigned raftoral__engine__machine_state__field_indices_by_name[] =
   4,   /* field[4] = split */
   11,   /* field[11] = stopped_milliseconds */
   7,   /* field[7] = watermark_milliseconds */
+  18,   /* field[18] = workers */
 };
-static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[8 + 1] =
+static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[9 + 1] =
 {
   { 1, 0 },
   { 4, 1 },
@@ -8865,7 +9304,8 @@ static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[8 
   { 540, 12 },
   { 570, 13 },
   { 760, 16 },
-  { 0, 18 }
+  { 900, 18 },
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
 {
@@ -8875,10 +9315,10 @@ const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
   "Raftoral__Engine__MachineState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MachineState),
-  18,
+  19,
   raftoral__engine__machine_state__field_descriptors,
   raftoral__engine__machine_state__field_indices_by_name,
-  8,  raftoral__engine__machine_state__number_ranges,
+  9,  raftoral__engine__machine_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__machine_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -9097,6 +9537,635 @@ const ProtobufCMessageDescriptor raftoral__engine__announce_code__descriptor =
   raftoral__engine__announce_code__field_indices_by_name,
   1,  raftoral__engine__announce_code__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__announce_code__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__stored_workers__field_descriptors[4] =
+{
+  {
+    "workers",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__StoredWorkers, n_workers),
+    offsetof(Raftoral__Engine__StoredWorkers, workers),
+    &raftoral__engine__registered_worker__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "codes",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__StoredWorkers, n_codes),
+    offsetof(Raftoral__Engine__StoredWorkers, codes),
+    &raftoral__engine__queued_code__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "highest_code",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StoredWorkers, highest_code),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lead_token",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StoredWorkers, lead_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__stored_workers__field_indices_by_name[] = {
+  1,   /* field[1] = codes */
+  2,   /* field[2] = highest_code */
+  3,   /* field[3] = lead_token */
+  0,   /* field[0] = workers */
+};
+static const ProtobufCIntRange raftoral__engine__stored_workers__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__stored_workers__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.StoredWorkers",
+  "StoredWorkers",
+  "Raftoral__Engine__StoredWorkers",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__StoredWorkers),
+  4,
+  raftoral__engine__stored_workers__field_descriptors,
+  raftoral__engine__stored_workers__field_indices_by_name,
+  1,  raftoral__engine__stored_workers__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__stored_workers__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__queued_code__field_descriptors[4] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__QueuedCode, namespace_),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "type",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__QueuedCode, type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__QueuedCode, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "number",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__QueuedCode, number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__queued_code__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  3,   /* field[3] = number */
+  1,   /* field[1] = type */
+  2,   /* field[2] = version */
+};
+static const ProtobufCIntRange raftoral__engine__queued_code__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__queued_code__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.QueuedCode",
+  "QueuedCode",
+  "Raftoral__Engine__QueuedCode",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__QueuedCode),
+  4,
+  raftoral__engine__queued_code__field_descriptors,
+  raftoral__engine__queued_code__field_indices_by_name,
+  1,  raftoral__engine__queued_code__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__queued_code__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__registered_worker__field_descriptors[13] =
+{
+  {
+    "owner",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisteredWorker, owner),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespace",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisteredWorker, namespace_),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "digest",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisteredWorker, digest),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "codes",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__Engine__RegisteredWorker, n_codes),
+    offsetof(Raftoral__Engine__RegisteredWorker, codes),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lease_milliseconds",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisteredWorker, lease_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "registered_milliseconds",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisteredWorker, registered_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisteredWorker, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "host",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisteredWorker, host),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "process_id",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisteredWorker, process_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "sdk",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisteredWorker, sdk),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_ended",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisteredWorker, has_ended),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_lost",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisteredWorker, is_lost),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_run",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisteredWorker, last_run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__registered_worker__field_indices_by_name[] = {
+  3,   /* field[3] = codes */
+  2,   /* field[2] = digest */
+  10,   /* field[10] = has_ended */
+  7,   /* field[7] = host */
+  6,   /* field[6] = identity */
+  11,   /* field[11] = is_lost */
+  12,   /* field[12] = last_run */
+  4,   /* field[4] = lease_milliseconds */
+  1,   /* field[1] = namespace */
+  0,   /* field[0] = owner */
+  8,   /* field[8] = process_id */
+  5,   /* field[5] = registered_milliseconds */
+  9,   /* field[9] = sdk */
+};
+static const ProtobufCIntRange raftoral__engine__registered_worker__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 13 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__registered_worker__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.RegisteredWorker",
+  "RegisteredWorker",
+  "Raftoral__Engine__RegisteredWorker",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__RegisteredWorker),
+  13,
+  raftoral__engine__registered_worker__field_descriptors,
+  raftoral__engine__registered_worker__field_indices_by_name,
+  1,  raftoral__engine__registered_worker__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__registered_worker__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__register_worker__field_descriptors[2] =
+{
+  {
+    "worker",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisterWorker, worker),
+    &raftoral__engine__registered_worker__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflows",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__RegisterWorker, n_workflows),
+    offsetof(Raftoral__Engine__RegisterWorker, workflows),
+    &raftoral__engine__registered_code__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__register_worker__field_indices_by_name[] = {
+  0,   /* field[0] = worker */
+  1,   /* field[1] = workflows */
+};
+static const ProtobufCIntRange raftoral__engine__register_worker__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__register_worker__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.RegisterWorker",
+  "RegisterWorker",
+  "Raftoral__Engine__RegisterWorker",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__RegisterWorker),
+  2,
+  raftoral__engine__register_worker__field_descriptors,
+  raftoral__engine__register_worker__field_indices_by_name,
+  1,  raftoral__engine__register_worker__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__register_worker__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__lead_workers__field_descriptors[1] =
+{
+  {
+    "token",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__LeadWorkers, token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__lead_workers__field_indices_by_name[] = {
+  0,   /* field[0] = token */
+};
+static const ProtobufCIntRange raftoral__engine__lead_workers__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__lead_workers__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.LeadWorkers",
+  "LeadWorkers",
+  "Raftoral__Engine__LeadWorkers",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__LeadWorkers),
+  1,
+  raftoral__engine__lead_workers__field_descriptors,
+  raftoral__engine__lead_workers__field_indices_by_name,
+  1,  raftoral__engine__lead_workers__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__lead_workers__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__end_worker__field_descriptors[3] =
+{
+  {
+    "owner",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EndWorker, owner),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "token",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EndWorker, token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_run",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EndWorker, last_run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__end_worker__field_indices_by_name[] = {
+  2,   /* field[2] = last_run */
+  0,   /* field[0] = owner */
+  1,   /* field[1] = token */
+};
+static const ProtobufCIntRange raftoral__engine__end_worker__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__end_worker__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.EndWorker",
+  "EndWorker",
+  "Raftoral__Engine__EndWorker",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__EndWorker),
+  3,
+  raftoral__engine__end_worker__field_descriptors,
+  raftoral__engine__end_worker__field_indices_by_name,
+  1,  raftoral__engine__end_worker__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__end_worker__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__forget_worker__field_descriptors[1] =
+{
+  {
+    "owner",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ForgetWorker, owner),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__forget_worker__field_indices_by_name[] = {
+  0,   /* field[0] = owner */
+};
+static const ProtobufCIntRange raftoral__engine__forget_worker__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__forget_worker__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ForgetWorker",
+  "ForgetWorker",
+  "Raftoral__Engine__ForgetWorker",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ForgetWorker),
+  1,
+  raftoral__engine__forget_worker__field_descriptors,
+  raftoral__engine__forget_worker__field_indices_by_name,
+  1,  raftoral__engine__forget_worker__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__forget_worker__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__move_run__field_descriptors[5] =
+{
+  {
+    "run",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MoveRun, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "epoch",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MoveRun, epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "owner",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MoveRun, owner),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "parked_event_count",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MoveRun, parked_event_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_unexecuted",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MoveRun, is_unexecuted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__move_run__field_indices_by_name[] = {
+  1,   /* field[1] = epoch */
+  4,   /* field[4] = is_unexecuted */
+  2,   /* field[2] = owner */
+  3,   /* field[3] = parked_event_count */
+  0,   /* field[0] = run */
+};
+static const ProtobufCIntRange raftoral__engine__move_run__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__move_run__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.MoveRun",
+  "MoveRun",
+  "Raftoral__Engine__MoveRun",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__MoveRun),
+  5,
+  raftoral__engine__move_run__field_descriptors,
+  raftoral__engine__move_run__field_indices_by_name,
+  1,  raftoral__engine__move_run__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__move_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__split_group__field_descriptors[3] =
@@ -18716,7 +19785,7 @@ const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor 
   (ProtobufCMessageInit) raftoral__engine__attached_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[19] =
+static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[21] =
 {
   {
     "version",
@@ -18946,6 +20015,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "loss_count",
+    900,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FunctionState, loss_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "released_index",
+    901,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FunctionState, released_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__function_state__field_indices_by_name[] = {
   17,   /* field[17] = call_salt */
@@ -18955,10 +20048,12 @@ static const unsigned raftoral__engine__function_state__field_indices_by_name[] 
   8,   /* field[8] = has_unique_keys */
   10,   /* field[10] = has_used_up_attempts */
   9,   /* field[9] = key_origins */
+  19,   /* field[19] = loss_count */
   12,   /* field[12] = names_calls */
   1,   /* field[1] = owner */
   2,   /* field[2] = owner_incarnation */
   7,   /* field[7] = parked_event_count */
+  20,   /* field[20] = released_index */
   15,   /* field[15] = resume_request_id */
   14,   /* field[14] = resumed_epoch */
   18,   /* field[18] = salted_keys */
@@ -18968,7 +20063,7 @@ static const unsigned raftoral__engine__function_state__field_indices_by_name[] 
   13,   /* field[13] = unexecuted_epoch */
   0,   /* field[0] = version */
 };
-static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[6 + 1] =
+static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[7 + 1] =
 {
   { 1, 0 },
   { 130, 8 },
@@ -18976,7 +20071,8 @@ static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[6
   { 540, 10 },
   { 800, 16 },
   { 830, 17 },
-  { 0, 19 }
+  { 900, 19 },
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
 {
@@ -18986,10 +20082,10 @@ const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
   "Raftoral__Engine__FunctionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__FunctionState),
-  19,
+  21,
   raftoral__engine__function_state__field_descriptors,
   raftoral__engine__function_state__field_indices_by_name,
-  6,  raftoral__engine__function_state__number_ranges,
+  7,  raftoral__engine__function_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__function_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

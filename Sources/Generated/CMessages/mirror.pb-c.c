@@ -981,7 +981,7 @@ const ProtobufCMessageDescriptor raftoral__mirrored_origin__descriptor =
   (ProtobufCMessageInit) raftoral__mirrored_origin__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__run_head__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raftoral__run_head__field_descriptors[15] =
 {
   {
     "owner_node_id",
@@ -1151,6 +1151,18 @@ static const ProtobufCFieldDescriptor raftoral__run_head__field_descriptors[14] 
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "executed_index",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunHead, executed_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__run_head__field_indices_by_name[] = {
   10,   /* field[10] = admitted */
@@ -1158,6 +1170,7 @@ static const unsigned raftoral__run_head__field_indices_by_name[] = {
   8,   /* field[8] = cancel_index */
   9,   /* field[9] = cancel_reason */
   2,   /* field[2] = epoch */
+  14,   /* field[14] = executed_index */
   13,   /* field[13] = is_alone */
   6,   /* field[6] = is_due */
   11,   /* field[11] = is_frozen */
@@ -1171,7 +1184,7 @@ static const unsigned raftoral__run_head__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__run_head__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raftoral__run_head__descriptor =
 {
@@ -1181,7 +1194,7 @@ const ProtobufCMessageDescriptor raftoral__run_head__descriptor =
   "Raftoral__RunHead",
   "raftoral",
   sizeof(Raftoral__RunHead),
-  14,
+  15,
   raftoral__run_head__field_descriptors,
   raftoral__run_head__field_indices_by_name,
   1,  raftoral__run_head__number_ranges,

@@ -287,10 +287,12 @@ public struct RunHead: WireMessage {
     public var isFrozen: Bool
     /// A lost cluster may have made its single attempts.
     public var awaitsRelease: Bool
-    /// It is suspected of ending its workers.
+    /// It is suspected of ending its workers, so it is parked as soon as it only waits.
     public var isAlone: Bool
+    /// No former owner has given its code a record of a later entry; 0: not known.
+    public var executedIndex: LogIndex
 
-    public init(owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, unexecutedEpoch: Epoch = 0, status: WorkflowStatus, stalled: String = "", isDue: Bool = false, isPaused: Bool = false, cancelIndex: LogIndex = 0, cancelReason: String = "", admitted: [LogIndex] = [], isFrozen: Bool = false, awaitsRelease: Bool = false, isAlone: Bool = false) {
+    public init(owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, unexecutedEpoch: Epoch = 0, status: WorkflowStatus, stalled: String = "", isDue: Bool = false, isPaused: Bool = false, cancelIndex: LogIndex = 0, cancelReason: String = "", admitted: [LogIndex] = [], isFrozen: Bool = false, awaitsRelease: Bool = false, isAlone: Bool = false, executedIndex: LogIndex = 0) {
         self.owner = owner
         self.ownerIncarnation = ownerIncarnation
         self.epoch = epoch
@@ -305,6 +307,7 @@ public struct RunHead: WireMessage {
         self.isFrozen = isFrozen
         self.awaitsRelease = awaitsRelease
         self.isAlone = isAlone
+        self.executedIndex = executedIndex
     }
 }
 
@@ -336,11 +339,13 @@ extension RunHead: ProtobufMessage {
             admitted: try FieldReader.list(raw.pointee.n_admitted, raw.pointee.admitted) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.RunHead.admitted") },
             isFrozen: raw.pointee.is_frozen != 0,
             awaitsRelease: raw.pointee.awaits_release != 0,
-            isAlone: raw.pointee.is_alone != 0)
+            isAlone: raw.pointee.is_alone != 0,
+            executedIndex: try FieldReader.identifier(raw.pointee.executed_index, "raftoral.RunHead.executed_index"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.executedIndex.rawValue != 0 { writer.varint(15, UInt64(truncatingIfNeeded: self.executedIndex.rawValue)) }
         if self.isAlone { writer.varint(14, self.isAlone ? 1 : 0) }
         if self.awaitsRelease { writer.varint(13, self.awaitsRelease ? 1 : 0) }
         if self.isFrozen { writer.varint(12, self.isFrozen ? 1 : 0) }

@@ -500,6 +500,12 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case resumeAttempts(ExecutionCommand.ResumeAttempts)
     case endResuming(ExecutionCommand.EndResuming)
     case correctObject(ExecutionCommand.CorrectObject)
+    /// From protocol level 11 on, like the next four.
+    case registerWorker(ExecutionCommand.RegisterWorker)
+    case leadWorkers(ExecutionCommand.LeadWorkers)
+    case endWorker(ExecutionCommand.EndWorker)
+    case forgetWorker(ExecutionCommand.ForgetWorker)
+    case moveRun(ExecutionCommand.MoveRun)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -618,6 +624,11 @@ extension ExecutionCommand: ProtobufMessage {
         case 761: self = .resumeAttempts(try FieldReader.present(raw.pointee.resume_attempts, "raftoral.engine.ExecutionCommand.resume_attempts"))
         case 762: self = .endResuming(try FieldReader.present(raw.pointee.end_resuming, "raftoral.engine.ExecutionCommand.end_resuming"))
         case 780: self = .correctObject(try FieldReader.present(raw.pointee.correct_object, "raftoral.engine.ExecutionCommand.correct_object"))
+        case 900: self = .registerWorker(try FieldReader.present(raw.pointee.register_worker, "raftoral.engine.ExecutionCommand.register_worker"))
+        case 901: self = .leadWorkers(try FieldReader.present(raw.pointee.lead_workers, "raftoral.engine.ExecutionCommand.lead_workers"))
+        case 902: self = .endWorker(try FieldReader.present(raw.pointee.end_worker, "raftoral.engine.ExecutionCommand.end_worker"))
+        case 903: self = .forgetWorker(try FieldReader.present(raw.pointee.forget_worker, "raftoral.engine.ExecutionCommand.forget_worker"))
+        case 904: self = .moveRun(try FieldReader.present(raw.pointee.move_run, "raftoral.engine.ExecutionCommand.move_run"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -625,6 +636,11 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .moveRun(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(904, since: mark) }
+        case .forgetWorker(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(903, since: mark) }
+        case .endWorker(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(902, since: mark) }
+        case .leadWorkers(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(901, since: mark) }
+        case .registerWorker(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(900, since: mark) }
         case .admitStep(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(860, since: mark) }
         case .judgeFailure(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(830, since: mark) }
         case .correctObject(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(780, since: mark) }
@@ -1179,8 +1195,10 @@ public struct MachineState: ComparedByEncoding {
     public var restoredIndex: LogIndex
     /// Not 0: the leader has yet to resume the attempts that this entry has released.
     public var releasedIndex: LogIndex
+    /// From protocol level 11 on; absent if there never was one.
+    public var workers: Optional<StoredWorkers>
 
-    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], watermarkMilliseconds: Int64 = 0, lacksDefault: Bool = false, logMilliseconds: Int64 = 0, closedGroupIDs: [GroupID] = [], doubtedIndex: LogIndex = 0, stoppedMilliseconds: Int64 = 0, catalog: [RegisteredCode] = [], jumps: [TimeJump] = [], jumpNoticeMilliseconds: Int64 = 0, skippedCount: UInt64 = 0, restoredIndex: LogIndex = 0, releasedIndex: LogIndex = 0) {
+    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], watermarkMilliseconds: Int64 = 0, lacksDefault: Bool = false, logMilliseconds: Int64 = 0, closedGroupIDs: [GroupID] = [], doubtedIndex: LogIndex = 0, stoppedMilliseconds: Int64 = 0, catalog: [RegisteredCode] = [], jumps: [TimeJump] = [], jumpNoticeMilliseconds: Int64 = 0, skippedCount: UInt64 = 0, restoredIndex: LogIndex = 0, releasedIndex: LogIndex = 0, workers: StoredWorkers? = nil) {
         self.level = level
         self.highestNamespace = highestNamespace
         self.newestForgotten = newestForgotten
@@ -1199,6 +1217,7 @@ public struct MachineState: ComparedByEncoding {
         self.skippedCount = skippedCount
         self.restoredIndex = restoredIndex
         self.releasedIndex = releasedIndex
+        self.workers = workers
     }
 }
 
@@ -1234,11 +1253,13 @@ extension MachineState: ProtobufMessage {
             jumpNoticeMilliseconds: raw.pointee.jump_notice_milliseconds,
             skippedCount: raw.pointee.skipped_count,
             restoredIndex: try FieldReader.identifier(raw.pointee.restored_index, "raftoral.engine.MachineState.restored_index"),
-            releasedIndex: try FieldReader.identifier(raw.pointee.released_index, "raftoral.engine.MachineState.released_index"))
+            releasedIndex: try FieldReader.identifier(raw.pointee.released_index, "raftoral.engine.MachineState.released_index"),
+            workers: try FieldReader.message(raw.pointee.workers))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.workers { do { let mark = writer.count; value.write(to: &writer); writer.header(900, since: mark) } }
         if self.releasedIndex.rawValue != 0 { writer.varint(761, UInt64(truncatingIfNeeded: self.releasedIndex.rawValue)) }
         if self.restoredIndex.rawValue != 0 { writer.varint(760, UInt64(truncatingIfNeeded: self.restoredIndex.rawValue)) }
         if self.skippedCount != 0 { writer.varint(572, UInt64(truncatingIfNeeded: self.skippedCount)) }
@@ -1404,6 +1425,352 @@ extension ExecutionCommand.AnnounceCode: ProtobufMapped {
     public func write(to writer: inout FieldWriter) {
         for element in self.workflows.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
         if self.owner.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.owner.rawValue)) }
+    }
+}
+
+/// The Swift workers of a group, and their code. See owners.proto.
+public struct StoredWorkers: ComparedByEncoding {
+    /// In order.
+    public var workers: [RegisteredWorker]
+    /// In the order of namespaces, types and versions.
+    public var codes: [QueuedCode]
+    /// The number that was given last.
+    public var highestCode: UInt64
+    /// Of the newest `LeadWorkers`.
+    public var leadToken: UInt64
+
+    public init(workers: [RegisteredWorker] = [], codes: [QueuedCode] = [], highestCode: UInt64 = 0, leadToken: UInt64 = 0) {
+        self.workers = workers
+        self.codes = codes
+        self.highestCode = highestCode
+        self.leadToken = leadToken
+    }
+}
+
+extension StoredWorkers: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__StoredWorkers
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__stored_workers__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.StoredWorkers" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__stored_workers__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            workers: try FieldReader.list(raw.pointee.n_workers, raw.pointee.workers) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.StoredWorkers.workers") },
+            codes: try FieldReader.list(raw.pointee.n_codes, raw.pointee.codes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.StoredWorkers.codes") },
+            highestCode: raw.pointee.highest_code,
+            leadToken: raw.pointee.lead_token)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.leadToken != 0 { writer.fixed64(4, self.leadToken) }
+        if self.highestCode != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.highestCode)) }
+        for element in self.codes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        for element in self.workers.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
+    }
+}
+
+/// A version of a workflow that a worker of the namespace has, or had.
+public struct QueuedCode: ComparedByEncoding {
+    public var namespace: UInt32
+    public var type: String
+    public var version: UInt32
+    /// Names its queues.
+    public var number: UInt64
+
+    public init(namespace: UInt32 = 0, type: String = "", version: UInt32 = 0, number: UInt64 = 0) {
+        self.namespace = namespace
+        self.type = type
+        self.version = version
+        self.number = number
+    }
+}
+
+extension QueuedCode: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__QueuedCode
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__queued_code__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.QueuedCode" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__queued_code__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: raw.pointee.namespace_,
+            type: try FieldReader.text(raw.pointee.type, "raftoral.engine.QueuedCode.type"),
+            version: raw.pointee.version,
+            number: raw.pointee.number)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.number != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.number)) }
+        if self.version != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.version)) }
+        if !self.type.isEmpty { writer.text(2, self.type) }
+        if self.namespace != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.namespace)) }
+    }
+}
+
+public struct RegisteredWorker: ComparedByEncoding {
+    public var owner: NodeID
+    public var namespace: UInt32
+    /// SHA-256 of its secret.
+    public var digest: [UInt8]
+    /// Their numbers, in order.
+    public var codes: [UInt64]
+    public var leaseMilliseconds: UInt32
+    public var registeredMilliseconds: Int64
+    public var identity: String
+    public var host: String
+    public var processID: String
+    public var sdk: String
+    /// It stays until its runs have moved.
+    public var hasEnded: Bool
+    /// It has ended without a word, so its runs count a loss.
+    public var isLost: Bool
+    /// Not 0: it executed nothing else when it was lost.
+    public var lastRun: LogIndex
+
+    public init(owner: NodeID = 0, namespace: UInt32 = 0, digest: [UInt8] = [], codes: [UInt64] = [], leaseMilliseconds: UInt32 = 0, registeredMilliseconds: Int64 = 0, identity: String = "", host: String = "", processID: String = "", sdk: String = "", hasEnded: Bool = false, isLost: Bool = false, lastRun: LogIndex = 0) {
+        self.owner = owner
+        self.namespace = namespace
+        self.digest = digest
+        self.codes = codes
+        self.leaseMilliseconds = leaseMilliseconds
+        self.registeredMilliseconds = registeredMilliseconds
+        self.identity = identity
+        self.host = host
+        self.processID = processID
+        self.sdk = sdk
+        self.hasEnded = hasEnded
+        self.isLost = isLost
+        self.lastRun = lastRun
+    }
+}
+
+extension RegisteredWorker: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__RegisteredWorker
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__registered_worker__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.RegisteredWorker" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__registered_worker__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            owner: try FieldReader.identifier(raw.pointee.owner, "raftoral.engine.RegisteredWorker.owner"),
+            namespace: raw.pointee.namespace_,
+            digest: FieldReader.bytes(raw.pointee.digest),
+            codes: FieldReader.numbers(raw.pointee.n_codes, raw.pointee.codes),
+            leaseMilliseconds: raw.pointee.lease_milliseconds,
+            registeredMilliseconds: raw.pointee.registered_milliseconds,
+            identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.RegisteredWorker.identity"),
+            host: try FieldReader.text(raw.pointee.host, "raftoral.engine.RegisteredWorker.host"),
+            processID: try FieldReader.text(raw.pointee.process_id, "raftoral.engine.RegisteredWorker.process_id"),
+            sdk: try FieldReader.text(raw.pointee.sdk, "raftoral.engine.RegisteredWorker.sdk"),
+            hasEnded: raw.pointee.has_ended != 0,
+            isLost: raw.pointee.is_lost != 0,
+            lastRun: try FieldReader.identifier(raw.pointee.last_run, "raftoral.engine.RegisteredWorker.last_run"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.lastRun.rawValue != 0 { writer.varint(13, UInt64(truncatingIfNeeded: self.lastRun.rawValue)) }
+        if self.isLost { writer.varint(12, self.isLost ? 1 : 0) }
+        if self.hasEnded { writer.varint(11, self.hasEnded ? 1 : 0) }
+        if !self.sdk.isEmpty { writer.text(10, self.sdk) }
+        if !self.processID.isEmpty { writer.text(9, self.processID) }
+        if !self.host.isEmpty { writer.text(8, self.host) }
+        if !self.identity.isEmpty { writer.text(7, self.identity) }
+        if self.registeredMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.registeredMilliseconds)) }
+        if self.leaseMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.leaseMilliseconds)) }
+        if !self.codes.isEmpty { let mark = writer.count; for element in self.codes.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(4, since: mark) }
+        if !self.digest.isEmpty { writer.bytes(3, self.digest) }
+        if self.namespace != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.namespace)) }
+        if self.owner.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.owner.rawValue)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// Changes nothing if a live worker of the namespace has the digest.
+    public struct RegisterWorker: Equatable, Sendable {
+        /// Without what the entry decides: its id, its codes, its time and its end.
+        public var worker: RegisteredWorker
+        /// Without hosts.
+        public var workflows: [RegisteredCode]
+
+        public init(worker: RegisteredWorker, workflows: [RegisteredCode] = []) {
+            self.worker = worker
+            self.workflows = workflows
+        }
+    }
+}
+
+extension ExecutionCommand.RegisterWorker: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__RegisterWorker
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__register_worker__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            worker: try FieldReader.messageOrBlank(raw.pointee.worker),
+            workflows: try FieldReader.list(raw.pointee.n_workflows, raw.pointee.workflows) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.RegisterWorker.workflows") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.workflows.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        do { let mark = writer.count; self.worker.write(to: &writer); writer.header(1, since: mark) }
+    }
+}
+
+extension ExecutionCommand {
+    /// A leader is about to grant leases. What former leaders have decided about lapses is void from here on.
+    public struct LeadWorkers: Equatable, Sendable {
+        /// Random, and never used again.
+        public var token: UInt64
+
+        public init(token: UInt64 = 0) {
+            self.token = token
+        }
+    }
+}
+
+extension ExecutionCommand.LeadWorkers: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__LeadWorkers
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__lead_workers__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            token: raw.pointee.token)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.token != 0 { writer.fixed64(1, self.token) }
+    }
+}
+
+extension ExecutionCommand {
+    public struct EndWorker: Equatable, Sendable {
+        public var owner: NodeID
+        /// Of the leader that has seen the lease lapse; 0: the worker has stopped.
+        public var token: UInt64
+        /// The only run that it had.
+        public var lastRun: LogIndex
+
+        public init(owner: NodeID = 0, token: UInt64 = 0, lastRun: LogIndex = 0) {
+            self.owner = owner
+            self.token = token
+            self.lastRun = lastRun
+        }
+    }
+}
+
+extension ExecutionCommand.EndWorker: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__EndWorker
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__end_worker__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            owner: try FieldReader.identifier(raw.pointee.owner, "raftoral.engine.EndWorker.owner"),
+            token: raw.pointee.token,
+            lastRun: try FieldReader.identifier(raw.pointee.last_run, "raftoral.engine.EndWorker.last_run"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.lastRun.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.lastRun.rawValue)) }
+        if self.token != 0 { writer.fixed64(2, self.token) }
+        if self.owner.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.owner.rawValue)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// Removes a worker that has ended and has no runs, or whose namespace has gone.
+    public struct ForgetWorker: Equatable, Sendable {
+        public var owner: NodeID
+
+        public init(owner: NodeID = 0) {
+            self.owner = owner
+        }
+    }
+}
+
+extension ExecutionCommand.ForgetWorker: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ForgetWorker
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__forget_worker__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            owner: try FieldReader.identifier(raw.pointee.owner, "raftoral.engine.ForgetWorker.owner"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.owner.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.owner.rawValue)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// Gives a Swift run that waits in its queue to a worker, or returns a run to its queue.
+    public struct MoveRun: Equatable, Sendable {
+        public var run: LogIndex
+        /// That is replaced; another one makes the command void.
+        public var epoch: Epoch
+        /// The worker; 0: the queue.
+        public var owner: NodeID
+        /// As in ParkFunction.
+        public var parkedEventCount: Int64
+        /// Its owner says that it has not executed the run.
+        public var isUnexecuted: Bool
+
+        public init(run: LogIndex = 0, epoch: Epoch = 0, owner: NodeID = 0, parkedEventCount: Int64 = 0, isUnexecuted: Bool = false) {
+            self.run = run
+            self.epoch = epoch
+            self.owner = owner
+            self.parkedEventCount = parkedEventCount
+            self.isUnexecuted = isUnexecuted
+        }
+    }
+}
+
+extension ExecutionCommand.MoveRun: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__MoveRun
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__move_run__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.MoveRun.run"),
+            epoch: try FieldReader.identifier(raw.pointee.epoch, "raftoral.engine.MoveRun.epoch"),
+            owner: try FieldReader.identifier(raw.pointee.owner, "raftoral.engine.MoveRun.owner"),
+            parkedEventCount: raw.pointee.parked_event_count,
+            isUnexecuted: raw.pointee.is_unexecuted != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.isUnexecuted { writer.varint(5, self.isUnexecuted ? 1 : 0) }
+        if self.parkedEventCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.parkedEventCount)) }
+        if self.owner.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.owner.rawValue)) }
+        if self.epoch.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }
 
@@ -6625,8 +6992,12 @@ public struct FunctionState: ComparedByEncoding {
     public var callSalt: [UInt8]
     /// The keys of the run that has made that salt. It counts only for runs with the same.
     public var saltedKeys: String
+    /// Of the workers that have vanished with it since it last advanced.
+    public var lossCount: UInt32
+    /// Not 0: its last execution was on a worker, and has seen no later entry.
+    public var releasedIndex: LogIndex
 
-    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0, hasUniqueKeys: Bool = false, keyOrigins: [Origin] = [], hasUsedUpAttempts: Bool = false, hasFinalFailure: Bool = false, namesCalls: Bool = false, unexecutedEpoch: Epoch = 0, resumedEpoch: Epoch = 0, resumeRequestID: String = "", followsContract: Bool = false, callSalt: [UInt8] = [], saltedKeys: String = "") {
+    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0, hasUniqueKeys: Bool = false, keyOrigins: [Origin] = [], hasUsedUpAttempts: Bool = false, hasFinalFailure: Bool = false, namesCalls: Bool = false, unexecutedEpoch: Epoch = 0, resumedEpoch: Epoch = 0, resumeRequestID: String = "", followsContract: Bool = false, callSalt: [UInt8] = [], saltedKeys: String = "", lossCount: UInt32 = 0, releasedIndex: LogIndex = 0) {
         self.version = version
         self.owner = owner
         self.ownerIncarnation = ownerIncarnation
@@ -6646,6 +7017,8 @@ public struct FunctionState: ComparedByEncoding {
         self.followsContract = followsContract
         self.callSalt = callSalt
         self.saltedKeys = saltedKeys
+        self.lossCount = lossCount
+        self.releasedIndex = releasedIndex
     }
 }
 
@@ -6682,11 +7055,15 @@ extension FunctionState: ProtobufMessage {
             resumeRequestID: try FieldReader.text(raw.pointee.resume_request_id, "raftoral.engine.FunctionState.resume_request_id"),
             followsContract: raw.pointee.follows_contract != 0,
             callSalt: FieldReader.bytes(raw.pointee.call_salt),
-            saltedKeys: try FieldReader.text(raw.pointee.salted_keys, "raftoral.engine.FunctionState.salted_keys"))
+            saltedKeys: try FieldReader.text(raw.pointee.salted_keys, "raftoral.engine.FunctionState.salted_keys"),
+            lossCount: raw.pointee.loss_count,
+            releasedIndex: try FieldReader.identifier(raw.pointee.released_index, "raftoral.engine.FunctionState.released_index"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.releasedIndex.rawValue != 0 { writer.varint(901, UInt64(truncatingIfNeeded: self.releasedIndex.rawValue)) }
+        if self.lossCount != 0 { writer.varint(900, UInt64(truncatingIfNeeded: self.lossCount)) }
         if !self.saltedKeys.isEmpty { writer.text(831, self.saltedKeys) }
         if !self.callSalt.isEmpty { writer.bytes(830, self.callSalt) }
         if self.followsContract { writer.varint(800, self.followsContract ? 1 : 0) }

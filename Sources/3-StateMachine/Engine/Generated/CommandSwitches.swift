@@ -108,6 +108,11 @@ extension ExecutionCommand {
         case .resumeAttempts(let command): type(of: command).requiredLevel
         case .endResuming(let command): type(of: command).requiredLevel
         case .correctObject(let command): type(of: command).requiredLevel
+        case .registerWorker(let command): type(of: command).requiredLevel
+        case .leadWorkers(let command): type(of: command).requiredLevel
+        case .endWorker(let command): type(of: command).requiredLevel
+        case .forgetWorker(let command): type(of: command).requiredLevel
+        case .moveRun(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -213,6 +218,11 @@ extension ExecutionCommand {
         case .resumeAttempts(let command): command.runTarget
         case .endResuming(let command): command.runTarget
         case .correctObject(let command): command.runTarget
+        case .registerWorker(let command): command.runTarget
+        case .leadWorkers(let command): command.runTarget
+        case .endWorker(let command): command.runTarget
+        case .forgetWorker(let command): command.runTarget
+        case .moveRun(let command): command.runTarget
         }
     }
     var needsNamespace: Bool {
@@ -318,6 +328,11 @@ extension ExecutionCommand {
         case .resumeAttempts(let command): command.needsNamespace
         case .endResuming(let command): command.needsNamespace
         case .correctObject(let command): command.needsNamespace
+        case .registerWorker(let command): command.needsNamespace
+        case .leadWorkers(let command): command.needsNamespace
+        case .endWorker(let command): command.needsNamespace
+        case .forgetWorker(let command): command.needsNamespace
+        case .moveRun(let command): command.needsNamespace
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -423,6 +438,11 @@ extension ExecutionCommand {
         case .resumeAttempts(let command): command.receivers(from: run)
         case .endResuming(let command): command.receivers(from: run)
         case .correctObject(let command): command.receivers(from: run)
+        case .registerWorker(let command): command.receivers(from: run)
+        case .leadWorkers(let command): command.receivers(from: run)
+        case .endWorker(let command): command.receivers(from: run)
+        case .forgetWorker(let command): command.receivers(from: run)
+        case .moveRun(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -528,6 +548,11 @@ extension ExecutionCommand {
         case .resumeAttempts(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .endResuming(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .correctObject(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .registerWorker(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .leadWorkers(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .endWorker(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .forgetWorker(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .moveRun(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -633,6 +658,11 @@ extension ExecutionCommand {
         case .resumeAttempts(let command): command.expectedTasks
         case .endResuming(let command): command.expectedTasks
         case .correctObject(let command): command.expectedTasks
+        case .registerWorker(let command): command.expectedTasks
+        case .leadWorkers(let command): command.expectedTasks
+        case .endWorker(let command): command.expectedTasks
+        case .forgetWorker(let command): command.expectedTasks
+        case .moveRun(let command): command.expectedTasks
         }
     }
     package var traits: CommandTraits {
@@ -738,6 +768,11 @@ extension ExecutionCommand {
         case .resumeAttempts(let command): command.traits
         case .endResuming(let command): command.traits
         case .correctObject(let command): command.traits
+        case .registerWorker(let command): command.traits
+        case .leadWorkers(let command): command.traits
+        case .endWorker(let command): command.traits
+        case .forgetWorker(let command): command.traits
+        case .moveRun(let command): command.traits
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -843,6 +878,11 @@ extension ExecutionCommand {
         case .resumeAttempts(let command): try command.apply(in: engine, &change)
         case .endResuming(let command): try command.apply(in: engine, &change)
         case .correctObject(let command): try command.apply(in: engine, &change)
+        case .registerWorker(let command): try command.apply(in: engine, &change)
+        case .leadWorkers(let command): try command.apply(in: engine, &change)
+        case .endWorker(let command): try command.apply(in: engine, &change)
+        case .forgetWorker(let command): try command.apply(in: engine, &change)
+        case .moveRun(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil, followsTimeGap: Bool = false) -> Self {
@@ -1147,5 +1187,20 @@ extension ExecutionCommand {
     }
     @inlinable package static func correctObject(objectID: String = "", version: String = "", newVersion: String = "", value: [UInt8] = []) -> Self {
         .correctObject(.init(objectID: objectID, version: version, newVersion: newVersion, value: value))
+    }
+    @inlinable package static func registerWorker(worker: RegisteredWorker, workflows: [RegisteredCode] = []) -> Self {
+        .registerWorker(.init(worker: worker, workflows: workflows))
+    }
+    @inlinable package static func leadWorkers(token: UInt64 = 0) -> Self {
+        .leadWorkers(.init(token: token))
+    }
+    @inlinable package static func endWorker(owner: NodeID = 0, token: UInt64 = 0, lastRun: LogIndex = 0) -> Self {
+        .endWorker(.init(owner: owner, token: token, lastRun: lastRun))
+    }
+    @inlinable package static func forgetWorker(owner: NodeID = 0) -> Self {
+        .forgetWorker(.init(owner: owner))
+    }
+    @inlinable package static func moveRun(run: LogIndex = 0, epoch: Epoch = 0, owner: NodeID = 0, parkedEventCount: Int64 = 0, isUnexecuted: Bool = false) -> Self {
+        .moveRun(.init(run: run, epoch: epoch, owner: owner, parkedEventCount: parkedEventCount, isUnexecuted: isUnexecuted))
     }
 }

@@ -23,7 +23,8 @@ extension RunHead {
             unexecutedEpoch: run.unexecutedEpoch, status: run.status, stalled: run.stalled, isDue: run.isDue,
             isPaused: run.isPaused, cancelIndex: run.cancelIndex, cancelReason: run.cancelReason,
             admitted: run.admittedUpdates.map(\.index), isFrozen: conditions.isFrozen,
-            awaitsRelease: conditions.awaitsRelease, isAlone: conditions.isAlone)
+            awaitsRelease: conditions.awaitsRelease, isAlone: conditions.isAlone,
+            executedIndex: conditions.executedIndex)
     }
 }
 

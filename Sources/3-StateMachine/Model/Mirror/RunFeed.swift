@@ -8,12 +8,18 @@ package struct RunConditions: Equatable, Sendable {
     package var isFrozen: Bool
     package var awaitsRelease: Bool
     package var isAlone: Bool
+    /// No former owner has given the code a record of a later entry. 0: not known.
+    package var executedIndex: LogIndex
 
-    package init(eventCount: Int64 = 0, isFrozen: Bool = false, awaitsRelease: Bool = false, isAlone: Bool = false) {
+    package init(
+        eventCount: Int64 = 0, isFrozen: Bool = false, awaitsRelease: Bool = false, isAlone: Bool = false,
+        executedIndex: LogIndex = 0
+    ) {
         self.eventCount = eventCount
         self.isFrozen = isFrozen
         self.awaitsRelease = awaitsRelease
         self.isAlone = isAlone
+        self.executedIndex = executedIndex
     }
 }
 
@@ -27,6 +33,7 @@ package final class RunFeed {
 
     /// The positions whose records are new, or have ended their waits.
     var unsentPositions = ChunkedSortedSet<UInt32>()
+    private var epoch: Epoch = 0
     private var sentArrival = 0
     private var sentUpdates: Set<LogIndex> = []
     private var sentPauses: [UInt32: StepPause] = [:]
@@ -35,12 +42,12 @@ package final class RunFeed {
 
     package init() {}
 
-    /// The first delta begins the whole run. So does the first after the node has read the run from its store again.
+    /// The first delta begins the whole run. So does the first of a new epoch, and after the node has read the run from its store.
     /// - Parameter budget: bytes, less those of the delta. Its last part may overdraw it, and each delta has at least one part.
     package func next(of run: WorkflowRun, _ conditions: RunConditions, budget: inout Int) -> RunDelta {
         var delta = RunDelta(run: run.id, eventCount: conditions.eventCount, byteCount: Int64(run.byteCount))
         var page = Page(budget: budget - Self.allowanceByteCount)
-        if run.feed !== self {
+        if run.feed !== self || run.epoch != epoch {
             restart(run)
             delta.beginning = RunBeginning(run)
             let valueByteCount = run.input.byteCount + run.objects.byteCount
@@ -90,6 +97,7 @@ package final class RunFeed {
 
     private func restart(_ run: WorkflowRun) {
         run.feed = self
+        epoch = run.epoch
         unsentPositions = ChunkedSortedSet()
         for record in run.records { _ = unsentPositions.insert(record.position) }
         sentArrival = 0

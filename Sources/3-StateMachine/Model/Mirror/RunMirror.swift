@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralCoreMessages
 
-/// The worker's end of a mirror: a `WorkflowRun` that follows the deltas of a `RunFeed`.
+/// The worker's end of a mirror: a `WorkflowRun` that follows the deltas of a `RunFeed`, for one epoch.
 ///
 /// It has all that a runtime reads, and not what only the engine and its calls need: the outcome of an ended run, its progress, and the
 /// order of its waits. The effects follow from the changes, so none is lost when deltas are, and the whole run comes again.
@@ -77,9 +77,6 @@ package final class RunMirror {
 
     private func follow(_ head: RunHead, _ effects: inout [Effect]) {
         let id = run.id
-        if head.epoch != run.epoch {
-            effects.append(.ownerChanged(id, oldOwner: run.owner, oldIncarnation: run.ownerIncarnation))
-        }
         if head.status != run.status || head.isDue != run.isDue || head.stalled != run.stalled {
             effects.append(.execute(id))
         }
@@ -88,7 +85,7 @@ package final class RunMirror {
         run.take(head)
         conditions = RunConditions(
             eventCount: conditions.eventCount, isFrozen: head.isFrozen, awaitsRelease: head.awaitsRelease,
-            isAlone: head.isAlone)
+            isAlone: head.isAlone, executedIndex: head.executedIndex)
     }
 }
 

@@ -43,6 +43,14 @@ typedef struct Raftoral__Engine__Rewind Raftoral__Engine__Rewind;
 typedef struct Raftoral__Engine__TimeJump Raftoral__Engine__TimeJump;
 typedef struct Raftoral__Engine__RegisteredCode Raftoral__Engine__RegisteredCode;
 typedef struct Raftoral__Engine__AnnounceCode Raftoral__Engine__AnnounceCode;
+typedef struct Raftoral__Engine__StoredWorkers Raftoral__Engine__StoredWorkers;
+typedef struct Raftoral__Engine__QueuedCode Raftoral__Engine__QueuedCode;
+typedef struct Raftoral__Engine__RegisteredWorker Raftoral__Engine__RegisteredWorker;
+typedef struct Raftoral__Engine__RegisterWorker Raftoral__Engine__RegisterWorker;
+typedef struct Raftoral__Engine__LeadWorkers Raftoral__Engine__LeadWorkers;
+typedef struct Raftoral__Engine__EndWorker Raftoral__Engine__EndWorker;
+typedef struct Raftoral__Engine__ForgetWorker Raftoral__Engine__ForgetWorker;
+typedef struct Raftoral__Engine__MoveRun Raftoral__Engine__MoveRun;
 typedef struct Raftoral__Engine__SplitGroup Raftoral__Engine__SplitGroup;
 typedef struct Raftoral__Engine__EndSplit Raftoral__Engine__EndSplit;
 typedef struct Raftoral__Engine__DropStrays Raftoral__Engine__DropStrays;
@@ -407,7 +415,12 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RELEASE_RESTORED = 760,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RESUME_ATTEMPTS = 761,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_RESUMING = 762,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CORRECT_OBJECT = 780
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CORRECT_OBJECT = 780,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_REGISTER_WORKER = 900,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_LEAD_WORKERS = 901,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_WORKER = 902,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_FORGET_WORKER = 903,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_MOVE_RUN = 904
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -713,6 +726,14 @@ struct  Raftoral__Engine__ExecutionCommand
     Raftoral__Engine__ResumeAttempts *resume_attempts;
     Raftoral__Engine__EndResuming *end_resuming;
     Raftoral__Engine__CorrectObject *correct_object;
+    /*
+     * from protocol level 11 on, like the next four
+     */
+    Raftoral__Engine__RegisterWorker *register_worker;
+    Raftoral__Engine__LeadWorkers *lead_workers;
+    Raftoral__Engine__EndWorker *end_worker;
+    Raftoral__Engine__ForgetWorker *forget_worker;
+    Raftoral__Engine__MoveRun *move_run;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -1003,10 +1024,14 @@ struct  Raftoral__Engine__MachineState
    * not 0: the leader has yet to resume the attempts that this entry has released
    */
   uint64_t released_index;
+  /*
+   * from protocol level 11 on; absent if there never was one
+   */
+  Raftoral__Engine__StoredWorkers *workers;
 };
 #define RAFTORAL__ENGINE__MACHINE_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__machine_state__descriptor) \
-    , 0, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0, 0, 0, 0, NULL }
 
 
 /*
@@ -1072,6 +1097,190 @@ struct  Raftoral__Engine__AnnounceCode
 #define RAFTORAL__ENGINE__ANNOUNCE_CODE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__announce_code__descriptor) \
     , 0, 0,NULL }
+
+
+/*
+ * The Swift workers of a group, and their code. See owners.proto.
+ */
+struct  Raftoral__Engine__StoredWorkers
+{
+  ProtobufCMessage base;
+  /*
+   * in order
+   */
+  size_t n_workers;
+  Raftoral__Engine__RegisteredWorker **workers;
+  /*
+   * in the order of namespaces, types and versions
+   */
+  size_t n_codes;
+  Raftoral__Engine__QueuedCode **codes;
+  /*
+   * the number that was given last
+   */
+  uint64_t highest_code;
+  /*
+   * of the newest `LeadWorkers`
+   */
+  uint64_t lead_token;
+};
+#define RAFTORAL__ENGINE__STORED_WORKERS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__stored_workers__descriptor) \
+    , 0,NULL, 0,NULL, 0, 0 }
+
+
+/*
+ * A version of a workflow that a worker of the namespace has, or had.
+ */
+struct  Raftoral__Engine__QueuedCode
+{
+  ProtobufCMessage base;
+  uint32_t namespace_;
+  char *type;
+  uint32_t version;
+  /*
+   * names its queues
+   */
+  uint64_t number;
+};
+#define RAFTORAL__ENGINE__QUEUED_CODE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__queued_code__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+struct  Raftoral__Engine__RegisteredWorker
+{
+  ProtobufCMessage base;
+  uint64_t owner;
+  uint32_t namespace_;
+  /*
+   * SHA-256 of its secret
+   */
+  ProtobufCBinaryData digest;
+  /*
+   * their numbers, in order
+   */
+  size_t n_codes;
+  uint64_t *codes;
+  uint32_t lease_milliseconds;
+  int64_t registered_milliseconds;
+  char *identity;
+  char *host;
+  char *process_id;
+  char *sdk;
+  /*
+   * it stays until its runs have moved
+   */
+  protobuf_c_boolean has_ended;
+  /*
+   * it has ended without a word, so its runs count a loss
+   */
+  protobuf_c_boolean is_lost;
+  /*
+   * not 0: it executed nothing else when it was lost
+   */
+  uint64_t last_run;
+};
+#define RAFTORAL__ENGINE__REGISTERED_WORKER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__registered_worker__descriptor) \
+    , 0, 0, {0,NULL}, 0,NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
+
+
+/*
+ * Changes nothing if a live worker of the namespace has the digest.
+ */
+struct  Raftoral__Engine__RegisterWorker
+{
+  ProtobufCMessage base;
+  /*
+   * without what the entry decides: its id, its codes, its time and its end
+   */
+  Raftoral__Engine__RegisteredWorker *worker;
+  /*
+   * without hosts
+   */
+  size_t n_workflows;
+  Raftoral__Engine__RegisteredCode **workflows;
+};
+#define RAFTORAL__ENGINE__REGISTER_WORKER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__register_worker__descriptor) \
+    , NULL, 0,NULL }
+
+
+/*
+ * A leader is about to grant leases. What former leaders have decided about lapses is void from here on.
+ */
+struct  Raftoral__Engine__LeadWorkers
+{
+  ProtobufCMessage base;
+  /*
+   * random, and never used again
+   */
+  uint64_t token;
+};
+#define RAFTORAL__ENGINE__LEAD_WORKERS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__lead_workers__descriptor) \
+    , 0 }
+
+
+struct  Raftoral__Engine__EndWorker
+{
+  ProtobufCMessage base;
+  uint64_t owner;
+  /*
+   * of the leader that has seen the lease lapse; 0: the worker has stopped
+   */
+  uint64_t token;
+  /*
+   * the only run that it had
+   */
+  uint64_t last_run;
+};
+#define RAFTORAL__ENGINE__END_WORKER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__end_worker__descriptor) \
+    , 0, 0, 0 }
+
+
+/*
+ * Removes a worker that has ended and has no runs, or whose namespace has gone.
+ */
+struct  Raftoral__Engine__ForgetWorker
+{
+  ProtobufCMessage base;
+  uint64_t owner;
+};
+#define RAFTORAL__ENGINE__FORGET_WORKER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__forget_worker__descriptor) \
+    , 0 }
+
+
+/*
+ * Gives a Swift run that waits in its queue to a worker, or returns a run to its queue.
+ */
+struct  Raftoral__Engine__MoveRun
+{
+  ProtobufCMessage base;
+  uint64_t run;
+  /*
+   * that is replaced; another one makes the command void
+   */
+  uint64_t epoch;
+  /*
+   * the worker; 0: the queue
+   */
+  uint64_t owner;
+  /*
+   * as in ParkFunction
+   */
+  int64_t parked_event_count;
+  /*
+   * its owner says that it has not executed the run
+   */
+  protobuf_c_boolean is_unexecuted;
+};
+#define RAFTORAL__ENGINE__MOVE_RUN__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__move_run__descriptor) \
+    , 0, 0, 0, 0, 0 }
 
 
 /*
@@ -3818,10 +4027,18 @@ struct  Raftoral__Engine__FunctionState
    * the keys of the run that has made that salt. It counts only for runs with the same
    */
   char *salted_keys;
+  /*
+   * of the workers that have vanished with it since it last advanced
+   */
+  uint32_t loss_count;
+  /*
+   * not 0: its last execution was on a worker, and has seen no later entry
+   */
+  uint64_t released_index;
 };
 #define RAFTORAL__ENGINE__FUNCTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__function_state__descriptor) \
-    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, {0,NULL}, (char *)protobuf_c_empty_string }
+    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, {0,NULL}, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 /*
@@ -5075,6 +5292,158 @@ Raftoral__Engine__AnnounceCode *
                       const uint8_t       *data);
 void   raftoral__engine__announce_code__free_unpacked
                      (Raftoral__Engine__AnnounceCode *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__StoredWorkers methods */
+void   raftoral__engine__stored_workers__init
+                     (Raftoral__Engine__StoredWorkers         *message);
+size_t raftoral__engine__stored_workers__get_packed_size
+                     (const Raftoral__Engine__StoredWorkers   *message);
+size_t raftoral__engine__stored_workers__pack
+                     (const Raftoral__Engine__StoredWorkers   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__stored_workers__pack_to_buffer
+                     (const Raftoral__Engine__StoredWorkers   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__StoredWorkers *
+       raftoral__engine__stored_workers__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__stored_workers__free_unpacked
+                     (Raftoral__Engine__StoredWorkers *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__QueuedCode methods */
+void   raftoral__engine__queued_code__init
+                     (Raftoral__Engine__QueuedCode         *message);
+size_t raftoral__engine__queued_code__get_packed_size
+                     (const Raftoral__Engine__QueuedCode   *message);
+size_t raftoral__engine__queued_code__pack
+                     (const Raftoral__Engine__QueuedCode   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__queued_code__pack_to_buffer
+                     (const Raftoral__Engine__QueuedCode   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__QueuedCode *
+       raftoral__engine__queued_code__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__queued_code__free_unpacked
+                     (Raftoral__Engine__QueuedCode *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__RegisteredWorker methods */
+void   raftoral__engine__registered_worker__init
+                     (Raftoral__Engine__RegisteredWorker         *message);
+size_t raftoral__engine__registered_worker__get_packed_size
+                     (const Raftoral__Engine__RegisteredWorker   *message);
+size_t raftoral__engine__registered_worker__pack
+                     (const Raftoral__Engine__RegisteredWorker   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__registered_worker__pack_to_buffer
+                     (const Raftoral__Engine__RegisteredWorker   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__RegisteredWorker *
+       raftoral__engine__registered_worker__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__registered_worker__free_unpacked
+                     (Raftoral__Engine__RegisteredWorker *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__RegisterWorker methods */
+void   raftoral__engine__register_worker__init
+                     (Raftoral__Engine__RegisterWorker         *message);
+size_t raftoral__engine__register_worker__get_packed_size
+                     (const Raftoral__Engine__RegisterWorker   *message);
+size_t raftoral__engine__register_worker__pack
+                     (const Raftoral__Engine__RegisterWorker   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__register_worker__pack_to_buffer
+                     (const Raftoral__Engine__RegisterWorker   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__RegisterWorker *
+       raftoral__engine__register_worker__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__register_worker__free_unpacked
+                     (Raftoral__Engine__RegisterWorker *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__LeadWorkers methods */
+void   raftoral__engine__lead_workers__init
+                     (Raftoral__Engine__LeadWorkers         *message);
+size_t raftoral__engine__lead_workers__get_packed_size
+                     (const Raftoral__Engine__LeadWorkers   *message);
+size_t raftoral__engine__lead_workers__pack
+                     (const Raftoral__Engine__LeadWorkers   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__lead_workers__pack_to_buffer
+                     (const Raftoral__Engine__LeadWorkers   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__LeadWorkers *
+       raftoral__engine__lead_workers__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__lead_workers__free_unpacked
+                     (Raftoral__Engine__LeadWorkers *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__EndWorker methods */
+void   raftoral__engine__end_worker__init
+                     (Raftoral__Engine__EndWorker         *message);
+size_t raftoral__engine__end_worker__get_packed_size
+                     (const Raftoral__Engine__EndWorker   *message);
+size_t raftoral__engine__end_worker__pack
+                     (const Raftoral__Engine__EndWorker   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__end_worker__pack_to_buffer
+                     (const Raftoral__Engine__EndWorker   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__EndWorker *
+       raftoral__engine__end_worker__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__end_worker__free_unpacked
+                     (Raftoral__Engine__EndWorker *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ForgetWorker methods */
+void   raftoral__engine__forget_worker__init
+                     (Raftoral__Engine__ForgetWorker         *message);
+size_t raftoral__engine__forget_worker__get_packed_size
+                     (const Raftoral__Engine__ForgetWorker   *message);
+size_t raftoral__engine__forget_worker__pack
+                     (const Raftoral__Engine__ForgetWorker   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__forget_worker__pack_to_buffer
+                     (const Raftoral__Engine__ForgetWorker   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ForgetWorker *
+       raftoral__engine__forget_worker__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__forget_worker__free_unpacked
+                     (Raftoral__Engine__ForgetWorker *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__MoveRun methods */
+void   raftoral__engine__move_run__init
+                     (Raftoral__Engine__MoveRun         *message);
+size_t raftoral__engine__move_run__get_packed_size
+                     (const Raftoral__Engine__MoveRun   *message);
+size_t raftoral__engine__move_run__pack
+                     (const Raftoral__Engine__MoveRun   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__move_run__pack_to_buffer
+                     (const Raftoral__Engine__MoveRun   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__MoveRun *
+       raftoral__engine__move_run__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__move_run__free_unpacked
+                     (Raftoral__Engine__MoveRun *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SplitGroup methods */
 void   raftoral__engine__split_group__init
@@ -7646,6 +8015,30 @@ typedef void (*Raftoral__Engine__RegisteredCode_Closure)
 typedef void (*Raftoral__Engine__AnnounceCode_Closure)
                  (const Raftoral__Engine__AnnounceCode *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__StoredWorkers_Closure)
+                 (const Raftoral__Engine__StoredWorkers *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__QueuedCode_Closure)
+                 (const Raftoral__Engine__QueuedCode *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__RegisteredWorker_Closure)
+                 (const Raftoral__Engine__RegisteredWorker *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__RegisterWorker_Closure)
+                 (const Raftoral__Engine__RegisterWorker *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__LeadWorkers_Closure)
+                 (const Raftoral__Engine__LeadWorkers *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__EndWorker_Closure)
+                 (const Raftoral__Engine__EndWorker *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__ForgetWorker_Closure)
+                 (const Raftoral__Engine__ForgetWorker *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__MoveRun_Closure)
+                 (const Raftoral__Engine__MoveRun *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__SplitGroup_Closure)
                  (const Raftoral__Engine__SplitGroup *message,
                   void *closure_data);
@@ -8093,6 +8486,14 @@ extern const ProtobufCMessageDescriptor raftoral__engine__rewind__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__time_jump__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__registered_code__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__announce_code__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__stored_workers__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__queued_code__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__registered_worker__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__register_worker__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__lead_workers__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__end_worker__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__forget_worker__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__move_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__split_group__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__end_split__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__drop_strays__descriptor;

@@ -199,13 +199,17 @@ struct  Raftoral__RunHead
    */
   protobuf_c_boolean awaits_release;
   /*
-   * it is suspected of ending its workers
+   * it is suspected of ending its workers, so it is parked as soon as it only waits
    */
   protobuf_c_boolean is_alone;
+  /*
+   * no former owner has given its code a record of a later entry; 0: not known
+   */
+  uint64_t executed_index;
 };
 #define RAFTORAL__RUN_HEAD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_head__descriptor) \
-    , 0, 0, 0, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0 }
+    , 0, 0, 0, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0 }
 
 
 /*

@@ -3,7 +3,7 @@ import RaftoralTelemetry
 
 extension RateLimitedLogger {
     /// A line about a run, with the trace that it belongs to.
-    func callAsFunction(
+    package func callAsFunction(
         _ level: RaftoralLogger.Level, _ message: StaticString, of run: WorkflowRun, _ more: RaftoralLogger.Metadata
     ) {
         var metadata: RaftoralLogger.Metadata = ["run": "\(run.id)", "workflow": "\(run.workflowID)"]

@@ -52,6 +52,7 @@ migration() {
     OLDER=$MIGRATE_FROM upgrade 'test_a_migration or test_nodes_that_were_killed'
 }
 adapters() { scripts/adapters/check.sh; }
+light() { scripts/testing/light-build.sh; }
 simulate() { make simulate COUNT="${COUNT:-1000}" && make simulate MEASURE=speed && make simulate MEASURE=scale; }
 # The same inputs for the same sources; `make fuzz` is the hunt.
 fuzz() {
@@ -208,7 +209,7 @@ soak() { make bench NAME=soak; }
 export RAFTORAL_VARIANTS=all
 variants() { PYTEST_ADDOPTS+=" -m variant" scripts/test.sh xctest python simulator; }
 
-all=(variants dist packages cluster versions migration adapters tutorials simulate fuzz models kills churn cold equal temporal moving
+all=(variants dist packages cluster versions migration adapters light tutorials simulate fuzz models kills churn cold equal temporal moving
     everything promotion splits failover image compose guide systemd kubernetes ui seaweedfs jwt login cutover bounds repairs address thread
     benchmarks copies tenants exports functions objects runtimes agents soak)
 parts=("$@")

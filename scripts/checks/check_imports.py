@@ -20,6 +20,15 @@ RATE_LIMITED = {"Access", "Cluster", "Features", "Migrations", "Node", "Reactor"
 # A migration ends before the node serves, so nobody else can cause its lines, and each of them tells of progress.
 MIGRATION_LOG = "machines(configuration) { logger(.notice,"
 
+# All that clients and workers may build and link. These modules import only each other.
+LIGHT_MODULES = {
+    "Client", "Worker", "WorkerLifecycle", "Tracing",
+    "LibC", "Base", "Telemetry", "Transport", "Reactor", "Protobuf", "CoreMessages", "CoreTemporalMessages",
+    "Credentials", "ClusterClient", "Model", "Runtime", "RemoteRuntime",
+    "CUV", "CUVShims", "CCurlShims", "CNGHTTP2", "CHTTPParser", "COpenSSLShims", "CZlib", "CProtobuf", "CMessages", "CTemporalMessages",
+    "Dispatch", "FoundationEssentials", "Synchronization", "Logging", "CoreMetrics", "ServiceLifecycle", "swift-distributed-tracing",
+}  # fmt: skip
+
 
 def rules(manifest: str) -> dict[str, set[str]]:
     table = manifest.split("let imports: KeyValuePairs = [")[1].split("\n]")[0]
@@ -29,6 +38,7 @@ def rules(manifest: str) -> dict[str, set[str]]:
 def mistakes(root: Path) -> Iterator[str]:
     table = rules((root / "Package.swift").read_text())
     yield from layer_mistakes(table)
+    yield from light_mistakes(table)
     for folder, allowed in table.items():
         module = Path(folder).name
         used = set()
@@ -53,6 +63,13 @@ def layer_mistakes(table: dict[str, set[str]]) -> Iterator[str]:
         for name in sorted(allowed):
             if layers.get(name, 0) > layers[Path(folder).name]:
                 yield f"Package.swift: {folder} may not import {name}, which is in a higher layer"
+
+
+def light_mistakes(table: dict[str, set[str]]) -> Iterator[str]:
+    for folder, allowed in table.items():
+        if Path(folder).name in LIGHT_MODULES - {"LibC"}:
+            for name in sorted(allowed - LIGHT_MODULES):
+                yield f"Package.swift: {folder} may not import {name}: see docs/internals/architecture.md#light-modules"
 
 
 def call_mistakes(line: str, module: str, path: Path) -> Iterator[str]:

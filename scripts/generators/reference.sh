@@ -24,7 +24,7 @@ for folder in Telemetry Model Access Runtime Raftoral; do
     mkdir "$scratch/$module"
     swift symbolgraph-extract -module-name "$module" -target "$triple" "${search[@]}" -output-dir "$scratch/$module" \
         -minimum-access-level public -skip-inherited-docs -emit-extension-block-symbols \
-        -experimental-allowed-reexported-modules=RaftoralAccess
+        -experimental-allowed-reexported-modules=RaftoralAccess,RaftoralCredentials,RaftoralClient,RaftoralWorker
     docc convert Sources/*/"$folder"/*.docc --additional-symbol-graph-dir "$scratch/$module" \
         --fallback-display-name "$module" --fallback-bundle-identifier "$module" --output-path "$scratch/$module.doccarchive" \
         --enable-experimental-external-link-support "${archives[@]/#/--dependency=}" --disable-parameters-and-returns-validation

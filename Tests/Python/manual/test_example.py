@@ -3,6 +3,8 @@
 import re
 import subprocess
 
+import pytest
+
 from support.nodes import Program, free_port, wait_for
 
 
@@ -33,6 +35,19 @@ def test_caller(program, processes):
     for peers in (addresses, addresses[:1], addresses[2:] + addresses[1:2]):
         done = subprocess.run([program.parent / "caller", *peers], capture_output=True, text=True, timeout=300)
         assert (done.returncode, done.stdout) == (0, "fibonacci(20) = 6765\ncolor = green\n"), done.stderr
+
+
+@pytest.mark.parametrize(("name", "has_node"), [("greeter", True), ("caller", False)])
+def test_only_a_program_with_a_node_links_its_modules_and_libraries(program, name, has_node):
+    def listed(*command):
+        return subprocess.run([*command, program.parent / name], capture_output=True, text=True, check=True, timeout=300).stdout
+
+    libraries, symbols = listed("readelf", "--dynamic"), listed("nm", "--no-sort")
+    found = {library: library in libraries for library in ("libsqlite3", "libzstd", "libexpat")}
+    # A mangled name has the length of its module's name before it.
+    modules = [f"Raftoral{module}" for module in ("Raft", "Storage", "Cluster", "Engine")]
+    found |= {module: f"$s{len(module)}{module}" in symbols for module in modules}
+    assert found == dict.fromkeys(found, has_node)
 
 
 def test_heartbeat(program, processes):

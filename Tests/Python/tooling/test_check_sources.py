@@ -67,3 +67,11 @@ def test_no_module_may_import_a_higher_layer(tmp_path):
     files = {"Package.swift": table, "Sources/1-Low/Raft/A.swift": "import RaftoralCluster\n"}
     status, printed = check(tmp_path, files, "check_imports.py")
     assert status == 1 and "1-Low/Raft may not import Cluster, which is in a higher layer" in printed
+
+
+@pytest.mark.parametrize(("name", "is_light"), [("Model", True), ("Raft", False), ("CSQLite", False), ("Glibc", False)])
+def test_a_module_of_workers_imports_only_light_modules(tmp_path, name, is_light):
+    table = f'let imports: KeyValuePairs = [\n    "4-Services/Runtime": "{name}",\n]\n'
+    files = {"Package.swift": table, "Sources/4-Services/Runtime/A.swift": f"import Raftoral{name}\n"}
+    status, printed = check(tmp_path, files, "check_imports.py")
+    assert (status, f"Runtime may not import {name}" in printed) == (int(not is_light), not is_light)

@@ -86,7 +86,7 @@ extension Execution {
     }
 
     /// Names what clients of the public contract start functions by.
-    public static let functionQueue = SwiftStart.taskQueue
+    @inlinable public static var functionQueue: String { SwiftStart.taskQueue }
 
     /// As `function`, with the records, which an ended run does not keep. Precondition: the history of such a run is whole.
     public var wholeFunction: WorkflowRun? {

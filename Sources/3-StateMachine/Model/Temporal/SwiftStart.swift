@@ -3,8 +3,8 @@ import RaftoralCoreMessages
 import RaftoralCoreTemporalMessages
 
 /// How a start through Temporal's API names a Swift workflow.
-package enum SwiftStart {
-    package static let taskQueue = "raftoral/functions"
+@usableFromInline package enum SwiftStart {
+    @inlinable package static var taskQueue: String { "raftoral/functions" }
     /// The header by which such a start names a version, in a JSON string. Without it, the start gets the highest one.
     package static let versionHeader = "raftoral-version"
 }

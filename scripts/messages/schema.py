@@ -109,7 +109,9 @@ class Schema:
         if unknown := sorted({*rule["types"], *rule["files"]} - known):
             raise SchemaError(f"`core` names {unknown[0]}, which is neither a type in Swift nor a file")
         roots = [name for name, swift in self.swift.items() if swift in rule["types"]]
-        roots += [item.full_name for file in files if file.name in rule["files"] for item in (*file.messages, *file.enums)]
+        for file in files:
+            if file.name in rule["files"]:
+                roots += [message.full_name for message in file.messages] + [enum.full_name for enum in file.enums]
         return self.needed_by(roots)
 
     def of_package(self, package: str) -> set[str]:

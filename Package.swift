@@ -46,12 +46,14 @@ let imports: KeyValuePairs = [
         "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Model Runtime Engine Router Cluster Archive Workflows Features Migrations",
     "5-Libraries/Client":
         "Transport Protobuf CoreMessages CoreTemporalMessages Credentials ClusterClient Model Runtime Reactor Logging FoundationEssentials LibC",
-    "5-Libraries/Worker": "Client",
+    "5-Libraries/Worker":
+        "Protobuf CoreMessages Credentials ClusterClient Runtime RemoteRuntime Reactor Client Logging LibC Synchronization",
+    "5-Libraries/WorkerLifecycle": "Worker ServiceLifecycle",
     "5-Libraries/Raftoral":
         "Raft Storage Transport Protobuf Messages Access ClusterClient ClusterViews Cluster Archive Model Runtime Node Web Audit Reactor ObjectStores Client Worker CoreMetrics Logging FoundationEssentials Synchronization",
     "5-Libraries/Testing": "Storage Reactor Cluster Raftoral",
     "5-Libraries/Tracing": "Runtime swift-distributed-tracing",
-    "5-Libraries/Lifecycle": "Raftoral ServiceLifecycle",
+    "5-Libraries/Lifecycle": "Raftoral WorkerLifecycle ServiceLifecycle",
     "6-Program/Transfer":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Access ClusterClient ClusterViews ProtoJSON Engine Glibc",
     "6-Program/Arguments": "FoundationEssentials Glibc",
@@ -168,6 +170,8 @@ let package = Package(
         .library(name: "RaftoralTracing", targets: ["RaftoralTracing"]),
         // A node as a service of swift-service-lifecycle.
         .library(name: "RaftoralLifecycle", targets: ["RaftoralLifecycle"]),
+        // A worker as such a service, without the node.
+        .library(name: "RaftoralWorkerLifecycle", targets: ["RaftoralWorkerLifecycle"]),
         // Whole clusters over virtual time, with crashes and lost messages: docs/internals/simulator.md.
         .library(name: "RaftoralSimulator", targets: ["RaftoralSimulator"]),
         .executable(name: "raftoral", targets: ["raftoral"]),
@@ -177,7 +181,9 @@ let package = Package(
         .trait(name: "Logging", description: "`logger:` arguments and `context.logger`, for swift-log"),
         .trait(name: "Metrics", description: "`SwiftMetricsBackend`, for swift-metrics"),
         .trait(name: "Tracing", description: "The library RaftoralTracing, for swift-distributed-tracing"),
-        .trait(name: "Lifecycle", description: "The library RaftoralLifecycle, for swift-service-lifecycle"),
+        .trait(
+            name: "Lifecycle",
+            description: "The libraries RaftoralLifecycle and RaftoralWorkerLifecycle, for swift-service-lifecycle"),
         .default(enabledTraits: ["Logging", "Metrics", "Tracing", "Lifecycle"]),
     ],
     dependencies: [
@@ -214,6 +220,8 @@ let package = Package(
         program("greeter", "Examples/Greeter", "Raftoral"),
         program("caller", "Examples/Caller", "Client"),
         program("heartbeat", "Examples/Heartbeat", "Raftoral"),
+        // The program of docs/swift/workers.md.
+        program("welcome-worker", "Examples/Worker", "Worker"),
         // The program of docs/tutorials/swift.md.
         program("payroll", "Examples/Payroll", "Raftoral"),
         // The program of docs/swift/workflows.md.

@@ -120,6 +120,14 @@ package final class RemoteRuntime {
             switch event {
             case .opened(let next):
                 link(session, to: next)
+                if case .starting = phase {
+                    context.log(
+                        .info, "this worker takes runs",
+                        [
+                            "namespace": "\(context.namespace)",
+                            "workflows": "\(context.registry.types.joined(separator: ", "))",
+                        ])
+                }
                 didStart(nil)
             case .failed(let status):
                 lastFailure = status

@@ -14,7 +14,12 @@ extension WorkflowClient {
     public func namespace(_ name: String) -> NamespaceClient { NamespaceClient(name: name, client: self) }
 
     /// For the calls that `NamespaceClient` passes on as they are.
-    var namespaceName: String { (self as? NamespaceClient)?.name ?? defaultNamespace }
+    var namespaceName: String { (self as? any NamespaceHolder)?.ownNamespace ?? defaultNamespace }
+}
+
+/// A client whose calls go to one namespace.
+package protocol NamespaceHolder {
+    var ownNamespace: String { get }
 }
 
 /// A client that names its namespace in every request that names none.
@@ -102,7 +107,9 @@ public struct NamespaceClient: WorkflowClient {
     }
 }
 
-extension NamespaceClient: MethodCaller {
+extension NamespaceClient: MethodCaller, NamespaceHolder {
+    package var ownNamespace: String { name }
+
     package func callMethod<Request: MethodRequest>(_ request: Request, kind: CallKind) async throws(WorkflowCallError)
         -> Request.Answer
     {

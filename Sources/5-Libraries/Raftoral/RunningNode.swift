@@ -11,6 +11,7 @@ import RaftoralRuntime
 import RaftoralTelemetry
 import RaftoralTransport
 import RaftoralWeb
+import RaftoralWorker
 import Synchronization
 
 /// A node that runs inside this program. Sendable: its calls hop to its loop, without going over the network.
@@ -59,7 +60,11 @@ public final class RunningNode: WorkflowClient {
         let limits = node.configuration.limits
         let signs = SignsOfLife(
             node: node.id, clusterID: node.clusterID, members: node.memberList, security: files, limits: limits)
-        watch = LoopWatch(node.loopOccupant, speaking: signs, limits: limits, logger: logger)
+        // In time for the first sign to arrive before the others give the node up.
+        let silence = Duration.milliseconds(Int64(clamping: limits.node.ownerFailureMilliseconds)) / 4
+        watch = LoopWatch(node.loopOccupant, silence: silence, limits: limits, logger: logger) {
+            await signs.send(while: $0)
+        }
     }
 
     /// Starts a node on a loop that runs: resumes what the data directory holds, or bootstraps, or joins. Returns once

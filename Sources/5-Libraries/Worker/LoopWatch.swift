@@ -3,19 +3,18 @@ import RaftoralRuntime
 import RaftoralTelemetry
 
 /// Watches from another thread for workflow code that blocks the loop. Says which, while it still does, and speaks for the
-/// node meanwhile. If the node ends in that time, its next start finds the run marked.
-final class LoopWatch: Sendable {
+/// node or worker meanwhile. If a node ends in that time, its next start finds the run marked.
+package final class LoopWatch: Sendable {
     private let task: Task<Void, Never>
 
     /// `occupant` tells what workflow code has the loop. `logger` is used on other threads than the loop's.
-    init(
-        _ occupant: @escaping @Sendable () -> LoopOccupant?, speaking signs: SignsOfLife, limits: Limits,
-        logger: RaftoralLogger
+    /// - Parameter speak: sends signs of life as long as its argument returns true, once the loop has been blocked for `silence`.
+    package init(
+        _ occupant: @escaping @Sendable () -> LoopOccupant?, silence: Duration, limits: Limits, logger: RaftoralLogger,
+        speak: @escaping @Sendable (_ isNeeded: @escaping @Sendable () -> Bool) async -> Void
     ) {
         let reported = Duration.milliseconds(Int64(clamping: limits.reactor.blockedLoopMilliseconds))
         let pause = Duration.milliseconds(Int64(clamping: limits.reactor.blockedLoopReportMilliseconds))
-        // In time for the first sign to arrive before the others give the node up.
-        let silence = Duration.milliseconds(Int64(clamping: limits.node.ownerFailureMilliseconds)) / 4
         let fatal = Duration.milliseconds(Int64(clamping: limits.node.blockingRunMilliseconds))
         let interval = min(reported, silence) / 2
         task = Task.detached {
@@ -43,7 +42,7 @@ final class LoopWatch: Sendable {
                 }
                 if time >= silence, spokenFor != found.piece {
                     spokenFor = found.piece
-                    Task.detached { await signs.send { occupant()?.piece == found.piece } }
+                    Task.detached { await speak { occupant()?.piece == found.piece } }
                 }
                 guard time >= reported, now >= quietUntil else { continue }
                 quietUntil = now + pause
@@ -57,7 +56,7 @@ final class LoopWatch: Sendable {
         }
     }
 
-    func end() { task.cancel() }
+    package func end() { task.cancel() }
 
     deinit { task.cancel() }
 }

@@ -64,7 +64,7 @@ let imports: KeyValuePairs = [
     "7-Simulation/StorageTesting": "Storage",
     "7-Simulation/Auditor": "Transport Protobuf TemporalMessages OperatorMessages",
     "7-Simulation/Simulator":
-        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ClusterViews Cluster Archive Model Runtime Engine Router Workflows Node Web Transfer Auditor Foundation Glibc",
+        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ClusterViews Cluster Archive Model Runtime RemoteRuntime Engine Router Workflows Node Web Transfer Auditor Foundation Glibc",
     "7-Simulation/SimulatorCommand": "Simulator Arguments Foundation",
 ]
 

@@ -113,7 +113,7 @@ extension String {
 
 /// One attempt of one step.
 package struct StepAttempt: Sendable {
-    let keys: StepKeys
+    package let keys: StepKeys
     /// 0 in a run whose keys follow positions.
     let keyNumber: UInt64
     package let position: UInt32

@@ -42,6 +42,7 @@ package struct InjectedBug: Sendable {
     package func add(to options: inout SimulationOptions) {
         let own = self.options(seed: options.seed)
         options.bugs.formUnion(own.bugs)
+        if own.leasesMissSuspends { options.leasesMissSuspends = true }
         options.storeDistortion = own.storeDistortion ?? options.storeDistortion
         guard let distort = own.distortion else { return }
         options.distortion = { [earlier = options.distortion] in distort(earlier?($0) ?? $0) }
@@ -112,7 +113,7 @@ package struct InjectedBug: Sendable {
 
     package static let all: [InjectedBug] = [
         ofNodes, ofCommands, ofOperations, ofFailovers, ofFounding, ofGroups, ofGroupFailovers, ofShards, ofPlans,
-        ofObjects, ofEnds,
+        ofObjects, ofEnds, ofOwners,
     ].flatMap { $0 }
 
     private static let ofEnds: [InjectedBug] = [

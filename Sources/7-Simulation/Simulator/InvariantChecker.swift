@@ -10,19 +10,6 @@ import RaftoralRuntime
 import RaftoralStorage
 import RaftoralWorkflows
 
-/// A rule that did not hold.
-public struct Violation: Sendable, Equatable, CustomStringConvertible {
-    /// Short and the same for every instance of the rule.
-    public var invariant: String
-    public var detail: String
-    public var step: UInt64
-    public var time: Nanoseconds
-
-    public var description: String {
-        "\(invariant): \(detail) (step \(step), \(time / 1_000_000) ms)"
-    }
-}
-
 /// Watches every node from inside, in every life, and compares what it sees with all that it has seen before.
 final class InvariantChecker: NodeObserver, @unchecked Sendable {
     // Sendable, because a simulation has one thread.
@@ -108,6 +95,8 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     private var logs: [GroupID: [Entry]] = [:]
     private(set) lazy var proposalFaults = ProposalFaults(world)
     private(set) lazy var groups = GroupChecker(self)
+    /// Nil without remote owners.
+    weak var owners: OwnerChecker?
     /// Only a cluster that may get several groups pays for their rules.
     var checksGroups = false
     private(set) var entryCount = 0
@@ -161,12 +150,16 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
         (highestApplied[group], replicas[group], commits[group]) = (nil, nil, nil)
         logs[group]?.removeAll { $0.index > index }
         (records, endings) = ([:], [:])
+        owners?.forgetRuns()
         groups.forgetTime(of: group)
         groups.didMissEntries()
     }
 
     /// A restore takes the runs back in time, so they may record other results and end again.
-    func forgetRuns() { (records, endings, logs) = ([:], [:], [:]) }
+    func forgetRuns() {
+        (records, endings, logs) = ([:], [:], [:])
+        owners?.forgetRuns()
+    }
 
     /// What `observe` needs for the node, until it ends or changes its group.
     func watch(_ node: Node) -> NodeWatch {
@@ -288,6 +281,7 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     func applied(_ entry: AppliedObservation) {
         let index = Place(group: entry.group, number: entry.entry.index.rawValue)
         world.trace(entry.digest, "applied")
+        let isFirst = applied[index] == nil
         if let known = applied[index] {
             if known.digest != entry.digest {
                 fail(
@@ -309,6 +303,7 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
         }
         guard let (runs, effects) = entry.takeRuns() else { return }
         for effect in effects { observe(effect, runs, entry) }
+        if isFirst { owners?.observe(effects, of: entry) }
     }
 
     /// The first time that an entry is applied anywhere, a majority has to have it on disk: of the voters by which a

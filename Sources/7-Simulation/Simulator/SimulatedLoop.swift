@@ -23,6 +23,8 @@ public final class SimulatedLoop: @unchecked Sendable {
     var wallOffsetMilliseconds: Int64
     /// For how long the machine has been suspended so far. Its time of day has to be set forward apart from this.
     var suspendedTime: Nanoseconds = 0
+    /// The time of the world that `now` and the timers have missed in `suspend`.
+    fileprivate var missedTime: Nanoseconds = 0
     /// From an event to the turn that handles it.
     var turnLatency: ClosedRange<UInt64> = 1_000...20_000
     /// How many of a thousand turns follow at once on what asks for them, instead.
@@ -129,6 +131,18 @@ public final class SimulatedLoop: @unchecked Sendable {
         if hasWork { wake() }
     }
 
+    /// As `pause`, but `now` and the timers stand still, too.
+    /// - Parameter isNoticed: otherwise the other clocks also miss the time.
+    func suspend(for duration: Nanoseconds, isNoticed: Bool) {
+        pause()
+        missedTime += duration
+        if isNoticed {
+            suspendedTime += duration
+            wallOffsetMilliseconds += Int64(duration / 1_000_000)
+        }
+        world.schedule(after: duration, resume)
+    }
+
     /// The machine is gone. `endWork` gets the bodies of work items that have not run, the oldest first, and decides
     /// what still becomes of them; it has to run each. `lastRites` may end what the loop's code holds on to, so that
     /// nothing leaks; everything that it asks for fails, and nobody hears of it.
@@ -183,9 +197,10 @@ public final class SimulatedLoop: @unchecked Sendable {
 
     var localTime: Nanoseconds {
         // Rounded down to the nanosecond: it must never move back.
-        let product = Int64(world.now) * driftPartsPerMillion
+        let awake = world.now - min(world.now, missedTime)
+        let product = Int64(awake) * driftPartsPerMillion
         let drift = (product - (product < 0 ? 999_999 : 0)) / 1_000_000
-        return world.now &+ UInt64(bitPattern: drift)
+        return awake &+ UInt64(bitPattern: drift)
     }
 
     fileprivate func worldDelay(_ delay: Nanoseconds) -> Nanoseconds {
@@ -221,14 +236,22 @@ extension SimulatedLoop: Clock {
 final class SimulatedTimer: ScheduledTimer {
     private let loop: SimulatedLoop
     private var action: (() -> Void)?
+    /// The loop's, when the timer was scheduled.
+    private var missedTime: Nanoseconds
 
     init(loop: SimulatedLoop, action: @escaping () -> Void) {
         self.loop = loop
         self.action = action
+        missedTime = loop.missedTime
     }
 
     func fire() {
         guard action != nil, loop.isAlive else { return }
+        if missedTime < loop.missedTime {
+            loop.world.schedule(at: loop.world.now + loop.missedTime - missedTime, .timer(self))
+            missedTime = loop.missedTime
+            return
+        }
         loop.deliver { [self] in
             let due = action
             action = nil

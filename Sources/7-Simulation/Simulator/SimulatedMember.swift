@@ -124,7 +124,7 @@ final class SimulatedMember {
         }
         do throws(NodeError) {
             let started = try await Node.start(
-                configuration, environment: environment, registry: simulation.registry, logger: logger,
+                configuration, environment: environment, registry: simulation.registry(of: self), logger: logger,
                 report: { _ in }, coldStores: ColdPlaces(coldStores), wire: wire)
             guard life == self.life, state == .starting else { return started.abandon() }
             state = .running

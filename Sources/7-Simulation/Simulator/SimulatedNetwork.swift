@@ -30,6 +30,9 @@ final class SimulatedNetwork {
     /// New connections of these hosts to an address reach another one, as while a name server is out of date.
     var detour: (from: HostPort, to: HostPort, hosts: Set<String>)?
 
+    /// The addresses behind some names. Any other name stands for itself.
+    var names: [HostPort: () -> [HostPort]] = [:]
+
     struct Direction: Hashable {
         let from: String
         let to: String
@@ -267,7 +270,8 @@ private final class NetworkInterface: Network {
     }
 
     func resolve(_ address: HostPort, completion: @escaping (Result<[HostPort], NetworkError>) -> Void) {
-        loop.deliver { completion(.success([address])) }
+        let addresses = network.names[address]?() ?? [address]
+        loop.deliver { completion(.success(addresses)) }
     }
 
     func connect(

@@ -20,7 +20,21 @@ public final class SideEffects: @unchecked Sendable {
     public func execute(_ run: RunID, _ step: String) -> UInt64 {
         count += 1
         executions[Key(run: run, step: step), default: []].append(count)
+        if let attempt = RaftoralRuntime.StepAttempt.current { attempts[count] = attempt }
         return count
+    }
+
+    // MARK: - Remote owners
+
+    /// By the numbers that `execute` has given them.
+    private(set) var attempts: [UInt64: RaftoralRuntime.StepAttempt] = [:]
+    var onAttempt: (RaftoralRuntime.StepAttempt, _ isSingle: Bool) -> Void = { _, _ in }
+    /// Ends the worker that executes the caller. A node survives.
+    var trap: (_ runUUID: String) -> Void = { _ in }
+
+    /// To be called first in the body of a step. Later its worker may have lost its lease.
+    func beginAttempt(isSingle: Bool = false) {
+        if let attempt = RaftoralRuntime.StepAttempt.current { onAttempt(attempt, isSingle) }
     }
 
     // MARK: - Durable waits, by true time
@@ -155,6 +169,7 @@ enum FanOut {
             for index in 0..<input.width {
                 group.addTask {
                     let value: UInt64 = try await context.step("part-\(index)") {
+                        effects.beginAttempt()
                         if index % 2 == 1 { try await context.pause(for: .milliseconds(5)) }
                         return effects.execute(run, "part-\(index)")
                     }
@@ -168,7 +183,10 @@ enum FanOut {
             try await context.sleep(for: .milliseconds(input.waitMilliseconds))
             effects.hasWaited(run, input.waitMilliseconds)
         }
-        let last: UInt64 = try await context.step("last") { effects.execute(run, "last") }
+        let last: UInt64 = try await context.step("last") {
+            effects.beginAttempt()
+            return effects.execute(run, "last")
+        }
         return Output(parts: parts, last: last)
     }
 }

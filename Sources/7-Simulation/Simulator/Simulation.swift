@@ -33,6 +33,8 @@ final class Simulation {
     private(set) var members: [SimulatedMember] = []
     private(set) var clients: [SimulatedClient] = []
     private var workers: SimulatedWorkers?
+    /// A promotion takes them to the next cluster.
+    var owners: RemoteOwners?
     private var scenarios: Scenarios?
     private(set) lazy var operators = OperatorMachine(self)
     private(set) lazy var backups = Backups(self)
@@ -100,6 +102,7 @@ final class Simulation {
         self.registry = registry
         checker.onLeader = { [unowned self] in
             disturb()
+            owners?.count(.elections)
             depose($0)
         }
         effects.trueTime = { [unowned world] in world.now }
@@ -124,6 +127,7 @@ final class Simulation {
     func begin() {
         form()
         groups?.begin()
+        beginOwners()
         clients = (0..<options.clientCount).map { SimulatedClient(number: $0, simulation: self) }
         for client in clients { client.begin() }
         workers = SimulatedWorkers(self)
@@ -140,10 +144,11 @@ final class Simulation {
         statistics.leaders = checker.leaderCount
         statistics.installedSnapshots = checker.installedSnapshotCount
         statistics.workerLives = workers?.lifeCount ?? 0
+        owners?.count(into: &statistics)
         if options.recordsCommands { recordJoinedHandOuts() }
         var tails = members.map { ($0.host, $0.log.tail) }
         tails += clients.map { ($0.host, $0.log.tail) }
-        tails += workers?.tails ?? []
+        tails += (workers?.tails ?? []) + (owners?.tails ?? [])
         tails += scenarios?.tails ?? []
         tails.append(("ops", operators.log.tail))
         let outcome = SimulationOutcome(
@@ -197,6 +202,7 @@ final class Simulation {
         scheduleFaults()
         if options.movesAllNodes { moves.scheduleMoveOfAll() }
         archive?.beginFaults(with: self)
+        owners?.inflictTroubles()
         let begin = world.now
         let end = begin + .seconds(options.faultSeconds)
         var compareAt = begin
@@ -371,6 +377,7 @@ final class Simulation {
         copiedMachine?.end()
         for client in clients { client.end() }
         workers?.end()
+        owners?.end()
         scenarios?.end()
         operators.end()
     }
@@ -437,44 +444,6 @@ final class Simulation {
         }
         if let owner = usedIDs.updateValue(member.slot, forKey: id), owner != member.slot {
             checker.fail("node ids are never used twice", "node id \(id): \(members[owner].host) and \(member.host)")
-        }
-    }
-
-    /// A node that was stopped by whatever accident has to start again.
-    func judgeStart(of member: SimulatedMember, _ error: NodeError) {
-        switch error {
-        case .refusedCopy:
-            if isRefusedRightly(member, error) { return }
-            checker.fail("only copies are refused", "\(member.host): \(error.summary)")
-        case .storage(let error):
-            if isExpected(error, of: member) { return giveUp(member, error) }
-            switch error {
-            case .damaged, .newerVersion, .foreign:
-                checker.fail("a node starts after a crash", "\(member.host): \(error)")
-            default: break
-            }
-        case .joinRefused where member.joinedGroup.flatMap({ groups?.membership.record(of: $0)?.phase }) == .removed:
-            // The operator corrects the flag.
-            member.joinedGroup = .spare
-        case .foreignCluster where options.plan?.has("takeAddress") == true: break
-        case .cannotRestore, .foreignCluster, .nodeIDExists, .invalidLimits, .conflictingWorkflows, .invalidAddress:
-            checker.fail("a node starts after a crash", "\(member.host): \(error.summary)")
-        case .protocolTooOld, .noPeersFound, .joinRefused, .explained, .cannotRepair, .cannotRecover, .cannotUseBackup,
-            .cannotBind,
-            .cannotBindAdmin,
-            .cannotSecure, .nothingToDo, .removed, .stopped:
-            break
-        }
-    }
-
-    func judgeStop(of member: SimulatedMember, _ error: NodeError) {
-        switch error {
-        case .cannotRestore:
-            checker.fail("a node takes its leader's snapshot", "\(member.host): \(error.summary)")
-        case .refusedCopy:
-            if isRefusedRightly(member, error) { return }
-            checker.fail("only copies are refused", "\(member.host): \(error.summary)")
-        default: break
         }
     }
 }

@@ -47,6 +47,8 @@ public struct SimulationOptions: Sendable {
     package var distortion: (@Sendable (ExecutionCommand) -> ExecutionCommand)?
     /// An injected bug: a restore, an extract or a recovery ends with this SQL in its new store.
     package var storeDistortion: String?
+    /// An injected bug: the clock of a remote owner's lease stands still while its machine is suspended.
+    package var leasesMissSuspends = false
     /// Whether the statistics list the kinds of accepted commands, which takes time.
     var recordsCommands = false
     /// Nodes execute only a few Swift runs at once, and each new leader brings a limit of its own into the log.
@@ -72,6 +74,8 @@ public struct SimulationOptions: Sendable {
     var variesCaches = true
     /// The run carries out this plan for the auditor, in place of the other workloads and of the schedule of faults.
     package var plan: Plan?
+    /// Nil: only nodes execute Swift workflows.
+    package var owners: OwnerSetup?
     /// The names of the machines begin with it.
     var hostPrefix = "n"
 

@@ -71,6 +71,8 @@ public struct SimulationStatistics: Sendable {
     var abortedSplits = 0
     /// Those of them that had frozen their namespaces.
     var thawedSplits = 0
+    /// Empty without remote owners.
+    package var ownerCounts: [OwnerEvent: Int] = [:]
     /// Describes the failover, if the seed has one.
     var failover: String?
     /// When the first standby was promoted, unless that was quick.

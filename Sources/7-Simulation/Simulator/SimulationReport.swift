@@ -7,7 +7,7 @@ extension SimulationOutcome {
             return
                 "seed \(seed) \(verdict) trace \(String(traceHash, radix: 16)) virtual \(virtualTime / 1_000_000) ms "
                 + "actions \(examined.plan.steps.count) calls \(s.calls) runs \(s.executionsStarted) "
-                + "entries \(s.entries) leaders \(s.leaders) faults \(s.faults) splits \(s.splits)"
+                + "entries \(s.entries) leaders \(s.leaders) faults \(s.faults) splits \(s.splits)" + ownerRemark
         }
         return "seed \(seed) \(verdict) trace \(String(traceHash, radix: 16)) steps \(stepCount) "
             + "virtual \(virtualTime / 1_000_000) ms workflows \(s.workflowsEnded)/\(s.workflowsStarted) variables "
@@ -18,6 +18,10 @@ extension SimulationOutcome {
             + "flipped \(s.flippedBytes) replaced \(s.replacedMachines) repaired \(s.repairedMachines) copies \(s.refusedCopies)"
             + " backups \(s.backups) restores \(s.restores) recoveries \(s.recoveries) full \(s.fullDisks)"
             + remarks
+    }
+
+    private var ownerRemark: String {
+        statistics.ownerCounts.isEmpty ? "" : " owners: " + OwnerEvent.text(of: statistics.ownerCounts)
     }
 
     private var remarks: String {
@@ -31,7 +35,7 @@ extension SimulationOutcome {
         if s.archivedObjects > 0 {
             text += " archived \(s.archivedObjects) gaps \(s.gaps) pruned \(s.prunedObjects) extracts \(s.extracts)"
         }
-        return text + (s.undecidedHistories > 0 ? " undecided" : "")
+        return text + ownerRemark + (s.undecidedHistories > 0 ? " undecided" : "")
     }
 
     /// What is to be known of a failed run: the rule, its faults but for those in `leftOut`, the last events of each machine.

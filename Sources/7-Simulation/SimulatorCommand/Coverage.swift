@@ -6,6 +6,8 @@ struct Coverage {
     /// The number of seeds for each item. Its first word is its kind.
     private var counts: [String: Int] = [:]
 
+    private var ownerCounts: [OwnerEvent: Int] = [:]
+
     private static let prefix = "coverage|"
 
     /// How one process tells it to the other.
@@ -13,6 +15,10 @@ struct Coverage {
         let kinds: [(String, Set<String>)] = [
             ("mark", marks), ("pair", outcome.examined?.meetings ?? []),
             ("method", outcome.examined?.methods ?? []),
+            (
+                "owners",
+                Set(outcome.statistics.ownerCounts.filter { $0.value > 0 }.map { "\($0.key.rawValue)=\($0.value)" })
+            ),
         ]
         return prefix + kinds.flatMap { kind, names in names.sorted().map { "\(kind) \($0)" } }.joined(separator: "|")
     }
@@ -20,12 +26,29 @@ struct Coverage {
     /// Returns false if the line is not one of `line(of:marks:)`.
     mutating func add(_ line: String) -> Bool {
         guard line.hasPrefix(Self.prefix) else { return false }
-        for item in line.split(separator: "|").dropFirst() { counts[String(item), default: 0] += 1 }
+        for item in line.split(separator: "|").dropFirst() {
+            let parts = item.split(separator: "=")
+            guard item.hasPrefix("owners "),
+                let event = OwnerEvent(rawValue: String(parts[0].dropFirst("owners ".count)))
+            else {
+                counts[String(item), default: 0] += 1
+                continue
+            }
+            counts["owners \(event)", default: 0] += 1
+            ownerCounts[event, default: 0] += Int(parts[1]) ?? 0
+        }
         return true
     }
 
     func summary(inDetail: Bool) -> [String] {
         var lines: [String] = []
+        if let seedCount = counts["owners \(OwnerEvent.started)"] {
+            let events = OwnerEvent.allCases.map {
+                "\($0.rawValue) \(ownerCounts[$0] ?? 0) (\(counts["owners \($0)"] ?? 0))"
+            }
+            lines.append(
+                "\(seedCount) seeds with remote owners; in parentheses, the seeds: " + events.joined(separator: ", "))
+        }
         for (kind, all, verb) in [
             ("mark", Self.marks, "reached"), ("pair", ExaminationReport.allMeetings.sorted(), "met"),
         ] {

@@ -73,6 +73,9 @@ struct SimulatorCommand: ProgramCommand {
         help: "Whether namespaces are spread and halved. (default: in most seeds with groups)")
     var shards: Bool?
 
+    @Flag(help: "Whether workers execute the Swift workflows, as remote owners. (default: in 3 of 10 seeds)")
+    var owners: Bool?
+
     @Option(help: "Play only these scenarios, with commas between them.")
     var scenarios = ""
 
@@ -148,8 +151,10 @@ struct SimulatorCommand: ProgramCommand {
         if let name = features.split(separator: ",").first(where: { Feature(rawValue: String($0)) == nil }) {
             throw UsageError("there is no feature '\(name)'")
         }
-        if chosenFeatures.contains(.objects), let trouble = chosenFeatures.first(where: \.isOfBadDays) {
-            throw UsageError("the plans of '\(trouble)' have no objects: leave out one of the two")
+        if let added = chosenFeatures.first(where: { $0 == .objects || $0 == .owners }),
+            let trouble = chosenFeatures.first(where: \.isOfBadDays)
+        {
+            throw UsageError("the plans of '\(trouble)' have no \(added): leave out one of the two")
         }
         if let plan {
             guard let text = planText else { throw UsageError("cannot read \(plan): give a text file in UTF-8") }
@@ -211,6 +216,9 @@ struct SimulatorCommand: ProgramCommand {
         options.plan = givenPlan
         if plan == nil, audited ?? (!features.isEmpty || !choosesOtherWork && seed % 4 != 0) {
             options.drawPlan(features: chosenFeatures.isEmpty ? nil : Set(chosenFeatures), groups: shards ?? groups)
+        }
+        if plan == nil, owners ?? (features.isEmpty && !choosesOtherWork) {
+            options.drawOwners(isCertain: owners == true)
         }
         for text in inject.split(separator: ",") { Self.bug(named: text)?.add(to: &options) }
         if options.plan != nil { return options }
@@ -338,6 +346,7 @@ struct SimulatorCommand: ProgramCommand {
         options.plan = givenPlan ?? options.plan
         if control {
             options.bugs = []
+            options.leasesMissSuspends = false
             (options.distortion, options.storeDistortion) = (nil, nil)
         }
         let outcome = simulate(options)

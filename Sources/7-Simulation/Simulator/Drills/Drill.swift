@@ -43,12 +43,13 @@ struct Drill: Sendable {
     }
 
     /// The parameters are those of `Planner.plan`.
-    static func plan(seed: UInt64, shards: Bool?) -> Plan {
+    /// - Parameter area: nil if the seed chooses it.
+    static func plan(seed: UInt64, of area: [Drill]? = nil, shards: Bool?) -> Plan {
         var random = SimulatedWorld(seed: seed).random("plan")
         var plan = Plan()
         plan.shardCount = shards ?? random.chance(perMille: 250) ? 2 : 1
         plan.nodeCount = !plan.hasGroups && random.chance(perMille: 250) ? 3 : 1
-        plan.add(areas[random.draw(0...areas.count - 1)].shuffled(using: &random))
+        plan.add((area ?? areas[random.draw(0...areas.count - 1)]).shuffled(using: &random))
         return plan
     }
 }

@@ -104,6 +104,8 @@ extension Examination {
             if let violation = old.checker.violation { new.checker.fail(violation.invariant, violation.detail) }
             old.checker.onViolation = { [unowned new] in new.checker.fail($0, $1) }
             (cluster, replacedCluster) = (new, old)
+            new.owners = old.owners.take()
+            new.owners?.cluster = new
         }
         if isPlanned {
             var index: LogIndex = 0

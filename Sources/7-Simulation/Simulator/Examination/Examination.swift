@@ -34,6 +34,7 @@ final class Examination {
         workers = Workers(outside, cluster.network)
         app = plan.hasApp ? App(outside, cluster.network) : nil
         if plan.hasObjects { clients.objects = ObjectApp(clients, plan) }
+        if plan.hasErrands { clients.errands = Errands(clients) }
         if plan.hasRoughFaults { app?.rules.workerAbsentUntil = .max }
         // A load balancer leaves out the machines that stay down.
         outside.addresses = { [unowned self] in
@@ -62,7 +63,10 @@ final class Examination {
         let scattersCalls = options.bugs.contains(.scattersCalls)
         if scattersCalls { StableHash.scattersCalls = true }
         defer { if scattersCalls { StableHash.scattersCalls = false } }
-        let phases = [begin, work, checkLastingFaults, heal, settleApp, audit, auditObjects, checkArchive, checkNodes]
+        let phases = [
+            begin, work, checkLastingFaults, heal, settleApp, awaitSteps, auditErrands, audit, auditObjects,
+            checkArchive, checkNodes,
+        ]
         for phase in phases where !hasFailed { phase() }
         return finish()
     }
@@ -82,6 +86,11 @@ final class Examination {
         }
         if let app { perform { [self] in await app.begin(shardCount: plan.shardCount, clients.caller) } }
         if let objects = clients.objects { perform { await objects.begin() } }
+        if plan.hasErrands {
+            perform { [self] in await clients.caller.register(Errand.namespace, shardCount: plan.shardCount) }
+            cluster.owners?.serve(Errand.namespace, shardCount: plan.shardCount)
+        }
+        if plan.has("startSwift") { cluster.owners?.serve(defaultNamespace, shardCount: plan.shardCount) }
         watchPruning()
         workers.begin(for: plan)
     }
@@ -141,11 +150,20 @@ final class Examination {
         app.end()
     }
 
-    private func audit() {
-        guard cluster.pass(.seconds(400), until: { hasFailed || clients.openStepCount == 0 }) else {
-            return outside.auditor.report(
-                .workContinues, "\(clients.openStepCount) procedures of the operator do not end")
+    private func awaitSteps() {
+        guard !cluster.pass(.seconds(400), until: { hasFailed || clients.openStepCount == 0 }) else { return }
+        outside.auditor.report(.workContinues, "\(clients.openStepCount) procedures of the operator do not end")
+    }
+
+    private func auditErrands() {
+        guard let errands = clients.errands else { return }
+        if let owners = cluster.owners, owners.build != Errand.newBuild { owners.deploy(Errand.newBuild) }
+        perform { [cluster] in
+            cluster.statistics.workflowsEnded += await ErrandSettlement(errands, cluster.effects).settle()
         }
+    }
+
+    private func audit() {
         perform {
             guard let runs = await Settlement(self.clients, self.plan).settle() else { return }
             self.outside.auditor.audit(runs)
@@ -285,8 +303,9 @@ extension SimulationOptions {
         }
         options.groupProfile = nil
         options.hasTightLimits = hasTightLimits || seed % 2 == 0 && !isDrill
-        options.register = { registry, _ in
-            SwiftCode.register(in: &registry)
+        options.owners = plan.ownerSetup
+        options.register = { registry, effects in
+            SwiftCode.register(in: &registry, effects)
             if isDrill { SwiftStage.register(in: &registry) }
         }
         guard plan.hasGroups else { return options }

@@ -64,6 +64,7 @@ final class LastingFaults {
         guard stranger == nil, let victim = random.pick(cluster.active.filter(\.isUp)) else { return }
         var options = cluster.options
         (options.nodeCount, options.groupProfile, options.hostPrefix) = (1, nil, "x")
+        options.owners = nil
         let other = Simulation(options, beside: cluster)
         (stranger, hasHadAny) = (other, true)
         other.begin()

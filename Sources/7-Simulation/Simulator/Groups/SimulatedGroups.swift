@@ -179,12 +179,12 @@ final class SimulatedGroups {
             groupID: source, namespaces: names, nodeIDs: new.nodeIDs, requestID: new.requestID, halves: halves)
     }
 
-    /// Asks once to move or to halve a shard of `default`, and that of the objects. Returns false if the cluster has planned no split.
+    /// Asks once to move or to halve a shard of `default`, and those of objects and errands. Returns false if the cluster has planned no split.
     func splitDefault(halves: Bool) -> Bool {
         guard freeSpares.count >= profile.nodeCount else { return false }
         let count = membership.groups.count
         let source = anyOwner()
-        let others = truth.namespaces(of: source).filter { $0 == ObjectCode.namespace }
+        let others = truth.namespaces(of: source).filter { [ObjectCode.namespace, Errand.namespace].contains($0) }
         ask(splitting([defaultNamespace] + others, of: source, halves: halves))
         return simulation.pass(.seconds(1)) { membership.groups.count > count }
     }

@@ -45,7 +45,7 @@ struct Action: Sendable {
             ofWorkflows, ofOperators, ofVerdicts, ofSchedules, ofActivities, ofAnswers, ofNexus, ofNamespaces,
             ofDeployments, ofExercises,
             ofTransfers, ofSamples, ofRaces,
-            ofVariables, ofFaults, ofClusters, ofBadDays, ObjectStep.actions,
+            ofVariables, ofFaults, ofClusters, ofBadDays, ObjectStep.actions, ofOwners,
         ].flatMap { $0 } + [drill]
     static let named = Dictionary(uniqueKeysWithValues: all.map { ($0.name, $0) })
 

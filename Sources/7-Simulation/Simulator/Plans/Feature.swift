@@ -10,6 +10,8 @@ package enum Feature: String, CaseIterable, Sendable {
     case drills
     /// `ObjectPlanner` adds its steps to those of the others.
     case objects
+    /// `OwnerPlanner` does so, too. Workers then execute the Swift workflows.
+    case owners
 
     /// `BadDayPlanner` draws the plans that have any of these.
     static let ofBadDays: [Feature] = [
@@ -32,7 +34,7 @@ package enum Feature: String, CaseIterable, Sendable {
         !isOfCluster
             && ![
                 .workflows, .options, .exercises, .standalone, .variables, .limits, .batches, .repetitions, .namespaces,
-                .races, .objects,
+                .races, .objects, .owners,
             ].contains(
                 self)
     }

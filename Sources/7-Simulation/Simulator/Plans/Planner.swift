@@ -20,6 +20,9 @@ struct Planner {
     /// - Parameter chosen: nil if the seed chooses the features.
     /// - Parameter shards: whether the cluster has several groups; nil if the seed decides.
     static func plan(seed: UInt64, features chosen: Set<Feature>? = nil, shards: Bool? = nil) -> Plan {
+        if let chosen, chosen.contains(.owners) {
+            return OwnerPlanner.plan(seed: seed, beside: chosen.subtracting([.owners]), shards: shards)
+        }
         var kind = SimulatedWorld(seed: seed).random("kind of plan")
         if chosen?.contains(where: \.isOfBadDays) ?? kind.chance(perMille: badDaysPerMille) {
             return BadDayPlanner.plan(seed: seed, features: chosen, shards: shards)
@@ -41,7 +44,7 @@ struct Planner {
         let share = random.pick(shares) ?? 0
         let drawn = Feature.allCases.filter {
             chosen?.contains($0)
-                ?? ($0.isOfCluster == ofCluster && !$0.isOfBadDays && ![.drills, .objects].contains($0)
+                ?? ($0.isOfCluster == ofCluster && !$0.isOfBadDays && ![.drills, .objects, .owners].contains($0)
                     && random.chance(perMille: share))
         }
         return Set((drawn + drawn.flatMap(\.needs) + [.workflows]).filter { $0.isOfCluster == ofCluster })

@@ -13,6 +13,7 @@ final class Clients {
     weak var examination: Examination?
     /// Nil unless the plan has steps for it.
     var objects: ObjectApp?
+    var errands: Errands?
     /// The operator runs one export or import at a time for each cast, and one import for all.
     var transferring: Set<Cast> = []
     var isImporting = false

@@ -25,7 +25,7 @@ enum SwiftCode {
         RetryPolicy(attemptCountMax: count, initialBackoff: .milliseconds(100))
     }
 
-    static func register(in registry: inout WorkflowRegistry) {
+    static func register(in registry: inout WorkflowRegistry, _ effects: SideEffects) {
         // Its step fails twice. Then it records a value that it cannot read back.
         registry.register(Auditor.stallingType) { (context, _: String) in
             try await context.step("write", retry: attempts(.max)) { try failTwice($0) }
@@ -51,12 +51,12 @@ enum SwiftCode {
         }
         registry.register(type) { (context, _: String) in
             try await context.saga { undo in
-                try await context.step("reserve") {}
-                undo("release") { _ in }
+                try await context.step("reserve") { effects.beginAttempt() }
+                undo("release") { _ in effects.beginAttempt() }
                 for milliseconds in [1, 5, 20, 200] {
                     _ = try await context.next(WorkflowSignal<Int>("early"), within: .milliseconds(milliseconds))
                 }
-                try await context.step("pay") {}
+                try await context.step("pay") { effects.beginAttempt() }
                 return try await context.next(WorkflowSignal<Int>("never"))
             }
         }

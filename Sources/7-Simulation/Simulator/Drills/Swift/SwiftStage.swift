@@ -5,7 +5,7 @@ import RaftoralOperatorMessages
 import RaftoralRuntime
 import RaftoralTemporalMessages
 
-/// Plays cases side by side, with a restart of the nodes between their two halves.
+/// Plays cases side by side, with a restart of the nodes or the workers between their two halves.
 final class SwiftStage {
     private let exam: Examination
     private let client: Exercise
@@ -35,8 +35,24 @@ final class SwiftStage {
 
     private func play() {
         exam.perform(by: client) { try await self.client.createNamespace() }
+        exam.cluster.owners?.serve(client.namespace)
         playAll { try await $0.begin() }
         guard !exam.hasFailed else { return }
+        if let owners = exam.cluster.owners { replace(owners) } else { restartNodes() }
+        exam.perform(by: client) { [client] in
+            try await client.send(Temporal.DeleteNamespaceRequest(namespace: client.name), unless: .notFound)
+        }
+    }
+
+    private func replace(_ owners: RemoteOwners) {
+        owners.inflict(.killed, for: .milliseconds(10), choice: nil)
+        for trial in trials { trial.hasNewCode = true }
+        exam.cluster.pass(OwnerChecker.lossTime)
+        playAll { try await $0.end() }
+        owners.retire(client.namespace)
+    }
+
+    private func restartNodes() {
         // Of three nodes, only the owner of the runs is lost, and stays away until they have ended.
         let owner = trials.compactMap(\.beforeRestart).first?.summary.ownerNodeID
         let failsOver = exam.plan.nodeCount >= 3
@@ -47,9 +63,6 @@ final class SwiftStage {
         if failsOver { exam.cluster.pass(.seconds(6)) } else { start(victims) }
         playAll { try await $0.end() }
         if failsOver { start(victims) }
-        exam.perform(by: client) { [client] in
-            try await client.send(Temporal.DeleteNamespaceRequest(namespace: client.name), unless: .notFound)
-        }
     }
 
     private func start(_ members: [SimulatedMember]) {

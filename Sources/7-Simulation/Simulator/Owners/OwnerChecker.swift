@@ -1,0 +1,140 @@
+import RaftoralBase
+@_spi(Simulation) import RaftoralCluster
+import RaftoralEngine
+import RaftoralModel
+import RaftoralRuntime
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+/// Compares what workers execute with what the log has made of their runs at that very moment.
+///
+/// Nodes have no lease, and one that is cut off executes its former runs. So only the attempts of workers are judged by the log.
+final class OwnerChecker {
+    static let leaseRule = "no attempt begins on a worker after its run has moved"
+    static let recordRule = "a worker never executes a recorded step"
+    static let singleRule = "a single attempt never runs twice"
+    static let blameRule = "only a run that has ended its workers stalls"
+    static let poisonRule = "a poisonous run ends at most three workers, and reaches no node after two"
+
+    /// Within this time after a fault, the cluster has dealt with the loss of a worker.
+    static let lossTime = Nanoseconds.seconds(12)
+    private static let trapCountMax = 3
+
+    private struct RunNotes {
+        /// The highest one that any node has applied.
+        var epoch: Epoch = 0
+        var lastWorker: NodeID?
+        var recordedPositions: Set<UInt32> = []
+        /// The epoch of the last attempt, by position.
+        var attemptEpochs: [UInt32: Epoch] = [:]
+        /// Nil unless a fault has stalled the run in its present epoch.
+        var resumption: Temporal.UnpauseWorkflowExecutionRequest?
+        var isStalled = false
+    }
+
+    private unowned let fleet: RemoteOwners
+    /// The keys tell a run from one that a restore has lost, and that had the same id.
+    private var runs: [StepKeys: RunNotes] = [:]
+    /// By the UUIDs of the runs.
+    private var trapCounts: [String: Int] = [:]
+    private var poisonousRuns: Set<String> = []
+
+    init(_ fleet: RemoteOwners) { self.fleet = fleet }
+
+    private func fail(_ rule: String, _ detail: String) { fleet.cluster.checker.fail(rule, detail) }
+
+    /// The cluster has gone back in time.
+    func forgetRuns() {
+        runs = [:]
+        trapCounts = [:]
+    }
+
+    var resumptions: [Temporal.UnpauseWorkflowExecutionRequest] {
+        runs.values.compactMap(\.resumption).sorted { $0.runID < $1.runID }
+    }
+
+    // MARK: - The log
+
+    /// To be called when an entry is applied for the first time.
+    func observe(_ effects: [Effect], of entry: AppliedObservation) {
+        guard let machine = entry.machine as? EngineMachine else { return }
+        for effect in effects {
+            if let run = machine.run(effect.observedRun) { observe(effect, of: run, machine.engine) }
+        }
+    }
+
+    private func observe(_ effect: Effect, of run: WorkflowRun, _ engine: ExecutionMachine) {
+        let keys = StepKeys(run)
+        var notes = runs.removeValue(forKey: keys) ?? RunNotes()
+        defer { runs[keys] = notes }
+        notes.epoch = run.epoch
+        if run.owner.isWorker { notes.lastWorker = run.owner }
+        if case .checkpointRecorded(_, let position) = effect, run.hasRecord(at: position) {
+            notes.recordedPositions.insert(position)
+        }
+        let isStalled = run.status == .running && StallCause(reason: run.stalled) == .fatalToWorkers
+        defer { notes.isStalled = isStalled }
+        guard isStalled else {
+            notes.resumption = nil
+            return
+        }
+        guard !notes.isStalled else { return }
+        // An operator may resume it.
+        trapCounts[run.uuid] = nil
+        if poisonousRuns.contains(run.uuid) { return fleet.count(.poisonousRuns) }
+        fleet.count(.unluckyRuns)
+        checkBlame(of: run, lostBy: notes.lastWorker)
+        notes.resumption = .init(
+            namespace: engine.cache.peek(.index(run.id.index))?.namespace?.name ?? "", workflowID: run.workflowID,
+            runID: run.uuid, requestID: "resume-\(run.epoch)")
+    }
+
+    /// A run that has its worker to itself is blamed for any loss of it. But no other run can have ended that worker.
+    private func checkBlame(of run: WorkflowRun, lostBy owner: NodeID?) {
+        guard let owner else { return }
+        let lives = fleet.machines.flatMap(\.lives).filter { $0.ownerIDs.contains(owner) }
+        let (cluster, now) = (fleet.cluster, fleet.cluster.world.now)
+        let isCalm = cluster.isCalm(since: now - min(now, Self.lossTime))
+        guard !lives.isEmpty, lives.allSatisfy({ !$0.isHurt && ($0.hasTrapped || isCalm) }) else { return }
+        fail(Self.blameRule, "\(run.workflowID) has stalled, and no fault has hit its worker \(owner): \(run.stalled)")
+    }
+
+    // MARK: - The code
+
+    /// - Parameter worker: nil on a node.
+    func willAttempt(_ attempt: RaftoralRuntime.StepAttempt, isSingle: Bool, on worker: RemoteOwner?) {
+        if worker != nil { fleet.count(.attempts) }
+        guard let notes = runs[attempt.keys] else { return }
+        let former = notes.attemptEpochs[attempt.position]
+        runs[attempt.keys]?.attemptEpochs[attempt.position] = attempt.epoch
+        let step = "position \(attempt.position) of run \(attempt.run), in epoch \(attempt.epoch)"
+        if let former, isSingle { fail(Self.singleRule, "\(step), has also run in epoch \(former)") }
+        if let former, former != attempt.epoch { fleet.count(.repeatedAttempts) }
+        guard let worker, worker.life?.isUnaware == false else { return }
+        if attempt.epoch < notes.epoch {
+            fail(Self.leaseRule, "\(worker.host) begins \(step), and the log has epoch \(notes.epoch)")
+        }
+        if notes.recordedPositions.contains(attempt.position) { fail(Self.recordRule, "\(worker.host) begins \(step)") }
+    }
+
+    /// - Parameter worker: nil on a node, which survives.
+    func willTrap(in runUUID: String, on worker: RemoteOwner?) {
+        poisonousRuns.insert(runUUID)
+        guard worker?.life?.isUnaware != true, worker?.life?.hasTrapped != true else { return }
+        let count = trapCounts[runUUID, default: 0]
+        if worker != nil { trapCounts[runUUID] = count + 1 }
+        guard count >= Self.trapCountMax - (worker == nil ? 1 : 0) else { return }
+        fail(Self.poisonRule, "run \(runUUID) has ended \(count) workers, and reaches \(worker?.host ?? "a node")")
+    }
+}
+
+extension Effect {
+    fileprivate var observedRun: RunID {
+        switch self {
+        case .execute(let run), .ended(let run), .stalled(let run), .forgotten(let run), .ownerChanged(let run, _, _),
+            .checkpointRecorded(let run, _), .completed(let run, _), .cancelRequested(let run), .changed(let run),
+            .waiting(let run):
+            run
+        }
+    }
+}

@@ -1,0 +1,72 @@
+import XCTest
+
+@testable import RaftoralSimulator
+
+final class RemoteOwnerTests: XCTestCase {
+    /// Twelve errands, which take about 4 s, and then these steps.
+    private func counts(nodes: Int = 1, workers: Int = 2, _ steps: String, line: UInt = #line) throws -> [OwnerEvent:
+        Int]
+    {
+        let errands = (101...112).map { "\($0) 0 startErrand 1 slowSteps singleAttempt flakyStep\n" }.joined()
+        var options = SimulationOptions(seed: 1)
+        options.profile = .calm
+        options.plan = try Plan(
+            "nodes \(nodes) shards 1 archive false\n0 0 useOwners \(workers) bareNodes\n" + errands + steps)
+        let outcome = simulate(options)
+        XCTAssertNil(outcome.violation, line: line)
+        XCTAssertGreaterThanOrEqual(outcome.statistics.workflowsEnded, 12, line: line)
+        return outcome.statistics.ownerCounts
+    }
+
+    func testRemoteOwnersKeepTheRulesUnderFaults() {
+        for seed in Variants.seeds(few: 2, all: 200) {
+            var options = SimulationOptions(seed: seed)
+            options.drawPlan(features: [.owners])
+            let outcome = simulate(options)
+            XCTAssertNil(outcome.violation, "seed \(seed)")
+            XCTAssertGreaterThan(outcome.statistics.ownerCounts[.attempts] ?? 0, 20, "seed \(seed)")
+        }
+    }
+
+    func testAKilledWorkerLosesItsRunsToAnother() throws {
+        XCTAssertGreaterThan(try counts("1 600 killOwner killed all 50")[.repeatedAttempts] ?? 0, 0)
+    }
+
+    func testAnElectionRepeatsNoStep() throws {
+        let counts = try counts(nodes: 3, "1 600 fault killFault leader 3000")
+        XCTAssertGreaterThan(counts[.elections] ?? 0, 0)
+        XCTAssertNil(counts[.repeatedAttempts])
+    }
+
+    func testASplitRepeatsNoStep() throws {
+        let counts = try counts("1 100 split halving toTheEnd plain")
+        XCTAssertEqual(counts[.splits], 1)
+        XCTAssertNil(counts[.repeatedAttempts])
+    }
+
+    func testOnlyThePoisonousRunStalls() throws {
+        for (workers, trap) in [(1, "trapInStep"), (3, "trapInCode")] {
+            let counts = try counts(workers: workers, "1 300 startPoison 1 \(trap)")
+            XCTAssertEqual(counts[.trapped], 3)
+            XCTAssertEqual(counts[.poisonousRuns], 1)
+            XCTAssertNil(counts[.unluckyRuns])
+        }
+    }
+
+    func testTheDrillsOfSwiftCodeHoldInAWorker() {
+        var options = SimulationOptions(seed: 1)
+        options.drawPlan(features: [.owners, .drills], groups: false)
+        XCTAssertEqual(options.plan?.count(of: "drill"), Drill.ofSwiftCode.count)
+        let outcome = simulate(options)
+        XCTAssertNil(outcome.violation)
+        XCTAssertGreaterThan(outcome.statistics.ownerCounts[.killed] ?? 0, 0)
+    }
+
+    func testOwnersLeaveTheOtherStepsOfAPlanAlone() {
+        var plan = Planner.plan(seed: 1, features: [.children, .faults, .owners])
+        XCTAssertTrue(plan.hasErrands)
+        XCTAssertEqual(try Plan(plan.description).description, plan.description)
+        plan.steps.removeAll { $0.action?.feature == .owners }
+        XCTAssertEqual(plan.description, Planner.plan(seed: 1, features: [.children, .faults]).description)
+    }
+}

@@ -113,7 +113,7 @@ def processes(program, tmp_path):
 
 @pytest.fixture
 def services(program, tmp_path):
-    """As `processes`, for the program of Tests/OrderService: nodes with Swift workflows of their own."""
+    """As `processes`, for the program of Tests/OrderService: nodes and workers with Swift workflows."""
     from support.nodes import Processes
 
     started = Processes(program.parent / "order-service", tmp_path)

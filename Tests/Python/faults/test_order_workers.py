@@ -49,7 +49,7 @@ class Fleet:
                     self.workers[place] = self.start()
 
     def await_all(self):
-        wait_for("all workers serve", lambda: all(one.is_running and "serving" in one.out.text for one in self.workers))
+        wait_for("all workers serve", lambda: all(one.is_running and "takes runs" in one.err.text for one in self.workers))
 
     def replace(self, worker, how):
         """Returns its exit code."""

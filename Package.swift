@@ -232,9 +232,10 @@ let package = Package(
         program("transfers", "Examples/Transfers", "Simulator"),
         // What benchmarks and foreign clients call.
         program("grpc-echo-server", "Benchmarks/EchoServer", "Messages Transport Reactor"),
+        program("function-steps", "Benchmarks/SwiftWorker", "Worker"),
         program("raft-bench", "Benchmarks/RaftBench", "Raft"),
 
-        // Nodes for Tests/Python/faults/test_order_kills.py.
+        // Nodes and workers with Swift code, for Tests/Python.
         program("order-service", "Tests/OrderService", "Testing"),
         // The node that finishes the Swift runs of a release.
         program("unfinished-runs", "Tests/Releases/c115e7a5/unfinished/Swift", "Raftoral"),

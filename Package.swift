@@ -75,7 +75,7 @@ let tests: KeyValuePairs = [
     "Messages": "TestMessages EngineMessages OperatorMessages Cluster", "Access": "",
     "Router": "Reactor OperatorMessages",
     "Cluster": "", "Archive": "Reactor", "Engine": "EngineTrace",
-    "Runtime": "Engine",
+    "Runtime": "Engine RemoteRuntime",
     "Workflows": "Reactor Features", "Features": "StorageTesting EngineTrace", "Migrations": "Features StorageTesting",
     "Raftoral": "", "Arguments": "",
     "Testing": "subscription",

@@ -28,6 +28,13 @@ final class GeneratedWorkflowTests: XCTestCase {
         }
     }
 
+    func test_inAWorker_restartsEditsAndPausesGiveTheSameEffects() throws {
+        try TestCluster.$isMirrored.withValue(true) {
+            try test_restartsAndEditsGiveTheEffectsOfAnUndisturbedRun()
+            try test_aPauseAtAnyEntryBeginsNoStep_andGivesTheEffectsOfAnUndisturbedRun()
+        }
+    }
+
     func test_aPauseAtAnyEntryBeginsNoStep_andGivesTheEffectsOfAnUndisturbedRun() throws {
         for seed: UInt64 in 1...40 { XCTAssertNil(try DrawnCase(seed: seed).firstFaultOfPauses(), "seed \(seed)") }
     }

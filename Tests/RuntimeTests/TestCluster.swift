@@ -16,12 +16,20 @@ final class TestCluster {
         var incarnation: Incarnation = 1
         var machine: ExecutionMachine
         var runtime: WorkflowRuntime?
+        var link: MirrorLink?
         var messages: [String] = []
         var troubles: [UInt32: RunTrouble] = [:]
 
         init(id: NodeID, machine: ExecutionMachine) {
             self.id = id
             self.machine = machine
+        }
+
+        /// Tells the runtime what the last entries have done.
+        func notify(of run: RunID? = nil, mayWait: Bool = false) {
+            let effects = machine.takeFunctionEffects()
+            guard let runtime else { return }
+            if let link { link.follow(effects, of: run, mayWait: mayWait, runtime) } else { runtime.handle(effects) }
         }
     }
 
@@ -31,6 +39,9 @@ final class TestCluster {
         var node: NodeID
         var completion: (ProposalOutcome) -> Void
     }
+
+    /// The runtimes of new clusters see only mirrors of their runs, as those of workers do.
+    @TaskLocal static var isMirrored = false
 
     let loop = TestLoop()
     /// Runs the steps of the thread pool only when the test says so.
@@ -67,8 +78,13 @@ final class TestCluster {
 
     func startRuntime(of node: Node) {
         let id = node.id
+        if Self.isMirrored {
+            let owner = RunOwner(node: id, incarnation: node.incarnation)
+            node.link = MirrorLink(node.machine, owner, seed: index.rawValue &+ clock.now)
+        }
         let runtime = WorkflowRuntime(
-            node: id, incarnation: node.incarnation, runs: EngineRuns(node.machine), registry: registry, executor: loop,
+            node: id, incarnation: node.incarnation, runs: node.link?.runs ?? EngineRuns(node.machine),
+            registry: registry, executor: loop,
             stepExecutor: threads, clock: clock, random: SeededRandom(seed: id.rawValue), limits: limits
         ) { [unowned self] command, completion in
             propose(command, from: id, completion)
@@ -93,8 +109,7 @@ final class TestCluster {
         var results: [CommandResult] = []
         for node in nodes {
             results.append(node.machine.apply(command, context).result)
-            let effects = node.machine.takeFunctionEffects()
-            node.runtime?.handle(effects)
+            node.notify(of: command.executedRun, mayWait: origin != nil && !inbox.isEmpty)
         }
         XCTAssertEqual(Set(results.map { "\($0)" }).count, 1, "replicas agree")
         log.append((command, context, results[0]))
@@ -108,8 +123,7 @@ final class TestCluster {
         let context = ApplyContext(group: 1, index: index, timeMilliseconds: clock.wallMilliseconds)
         let results = nodes.map { node in
             let result = node.machine.apply(command, context).result
-            let effects = node.machine.takeFunctionEffects()
-            node.runtime?.handle(effects)
+            node.notify()
             return result
         }
         return results[0]
@@ -119,6 +133,7 @@ final class TestCluster {
     func commitOne() -> Bool {
         guard !inbox.isEmpty else { return false }
         let proposal = inbox.removeFirst()
+        defer { if inbox.isEmpty { for node in nodes where node.link != nil { node.notify() } } }
         // What a dead node had under way is lost with it.
         guard self[proposal.node].runtime != nil else { return true }
         if let failure = fault?(proposal.command) {

@@ -33,7 +33,7 @@ let imports: KeyValuePairs = [
     "2-Server/Audit": "Transport Protobuf Messages Access ProtoJSON Router Cluster Reactor",
     "3-StateMachine/Model": "Protobuf CoreMessages CoreTemporalMessages",
     "3-StateMachine/Engine": "Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model",
-    "4-Services/Runtime": "CoreMessages Model Dispatch FoundationEssentials LibC Synchronization",
+    "4-Services/Runtime": "Transport Protobuf CoreMessages Model Dispatch FoundationEssentials LibC Synchronization",
     "4-Services/RemoteRuntime": "Transport CoreMessages ClusterClient Model Runtime Synchronization",
     "4-Services/Workflows":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck Glibc",

@@ -11,7 +11,7 @@ extension RunExecution {
         guard mayEnd() else { return }
         switch outcome {
         case .success(let payload):
-            let byteCountMax = limits.payloadByteCountMax
+            let byteCountMax = valueByteCountMax
             if payload.data.count <= byteCountMax {
                 conclude(.completed, payload, failure: "")
             } else if calls.isStrict || run.format.endsSafely {
@@ -54,7 +54,7 @@ extension RunExecution {
     /// The error itself, for those who know its type.
     func typed(_ error: any Error) -> Payload? {
         guard let payload = definition.errors?.encode(error) else { return nil }
-        return payload.data.count <= limits.payloadByteCountMax ? payload : nil
+        return payload.data.count <= valueByteCountMax ? payload : nil
     }
 
     /// The error that was recorded so; nil when it is of another type.

@@ -35,6 +35,7 @@ extension RunExecution {
             pause.heldEnd = command
             return
         }
+        if store != nil, uploadsValues(of: command, then: { [self] in propose($0, settle) }) { return }
         let workCount = if case .checkpoint = command { 1 } else { 0 }
         unfinishedWorkCount += workCount
         runtime.propose(command) { [self] outcome in

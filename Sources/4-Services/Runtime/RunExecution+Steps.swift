@@ -60,11 +60,11 @@ extension RunExecution {
         }
         while true {
             do {
-                let value = try await attempt(series, perform)
-                if value.data.count <= limits.payloadByteCountMax {
+                let value = try await attemptWithStream(series, perform)
+                if value.data.count <= valueByteCountMax {
                     return StepOutcome(value: value, attempt: series.token.attempt)
                 }
-                let excess = tooLarge("result", value.data.count, limits.payloadByteCountMax)
+                let excess = tooLarge("result", value.data.count, valueByteCountMax)
                 if claim.marks != nil, isStep || calls.hasStrictRules { throw UnstorableValue(excess) }
                 return StepOutcome(failure: excess, attempt: series.token.attempt)
             } catch is AttemptPostponed {
@@ -126,12 +126,20 @@ extension RunExecution {
         return series
     }
 
-    private func attempt(_ series: AttemptSeries, _ perform: StepBody) async throws
-        -> Payload
-    {
-        let (claim, token) = (series.claim, series.token)
+    /// Returns or throws once the cluster has what the attempt has emitted.
+    private func attemptWithStream(_ series: AttemptSeries, _ perform: StepBody) async throws -> Payload {
         unfinishedWorkCount += 1
         defer { unfinishedWorkCount -= 1 }
+        var token = series.token
+        if series.isStep { token.stream = openStream(of: series.claim, attempt: token.attempt) }
+        let outcome: Result<Payload, any Error>
+        do { outcome = .success(try await attempt(series, token, perform)) } catch { outcome = .failure(error) }
+        if let stream = token.stream, stream.close() { await finish(stream) }
+        return try outcome.get()
+    }
+
+    private func attempt(_ series: AttemptSeries, _ token: StepAttempt, _ perform: StepBody) async throws -> Payload {
+        let claim = series.claim
         if series.isSingleAttempt || claim.needsAnnouncement && run.openSteps[claim.position] == nil {
             guard admitsAttempt else { throw AttemptPostponed() }
             if !claim.mayHaveBegun { try Task.checkCancellation() }

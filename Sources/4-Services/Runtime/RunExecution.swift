@@ -103,6 +103,10 @@ final class RunExecution {
     var patches = Patches()
     var markers = Markers()
     let codec: (any PayloadCodec)?
+    let store: (any PayloadStore)?
+    var largeValues = LargeValues()
+    /// For the steps whose last attempts have emitted, by position.
+    var streamSenders: [UInt32: StreamSender] = [:]
     /// Nil without a tracer, and once it has ended.
     var span: (any RunSpan)?
     var spanTrace: TraceContext?
@@ -118,6 +122,7 @@ final class RunExecution {
         self.run = run
         self.executedIndex = executedIndex
         codec = runtime.codec
+        store = runtime.store
         self.definition = definition
         self.runtime = runtime
         limits = runtime.limits
@@ -132,9 +137,15 @@ final class RunExecution {
         executor.execution = self
         beginSpan()
         if let mistake = definition.mistake { runtime.onMisuse?(id, mistake) }
+        guard isInStore(run.input) else { return launch(with: run.input) }
+        load(run.input) { [self] in launch(with: try? $0?.get()) }
+    }
+
+    /// - Parameter stored: nil if the execution has stopped.
+    private func launch(with stored: Payload?) {
         let context = WorkflowContext(self)
         let execution = LoopBound(self, to: executor.scheduler.loop)
-        let (input, trace) = (decoded(run.input, of: "the input"), run.trace)
+        let (input, trace) = (stored.flatMap { decoded($0, of: "the input") }, run.trace)
         let body = definition.body
         // Detached: the task that has made room for this run may have task-local values of another one.
         task = Task.detached(executorPreference: executor) { [executor] in
@@ -173,6 +184,7 @@ final class RunExecution {
         endSpan(outcome: "open")
         for retry in retries.keys.ordered() { retries[retry]?.cancel() }
         retries.removeAll()
+        stopTransfers()
         cancelTasks()
     }
 
@@ -318,7 +330,7 @@ final class RunExecution {
 
     /// Tells the run's tasks, which are at rest, the next record. False when there is none to tell.
     func deliverNext() -> Bool {
-        guard !run.isPaused else { return false }
+        guard !run.isPaused, !largeValues.isLoading else { return false }
         while !isContinuing, !isAway, let next = deliveries.first, calls.gate?.delays(next.index) != true,
             turns?.precedes(next.index) != true
         {
@@ -330,7 +342,12 @@ final class RunExecution {
                 giveUpContinuation()
                 return true
             }
-            guard let record = run.record(at: next.position), !messageWaits.holds(record),
+            guard let stored = run.record(at: next.position) else { continue }
+            guard let record = loaded(stored) else {
+                _ = deliveries.insert(next)
+                return false
+            }
+            guard !messageWaits.holds(record),
                 let receiver = record.kind.isMessage ? messageWaits.receiver(of: record) : record.position,
                 case .record(let continuation, _) = waits[WaitID(receiver)]
             else { continue }
@@ -341,7 +358,7 @@ final class RunExecution {
             waits[WaitID(receiver)] = nil
             calls.gate?.didDeliver(receiver)
             deliveredIndex = max(deliveredIndex, next.index)
-            deliveredByteCount += record.value?.data.count ?? 0
+            deliveredByteCount += stored.value.map(weight) ?? 0
             if let plain = decoded(record) {
                 continuation.resume(returning: plain)
             } else {
@@ -368,6 +385,7 @@ final class RunExecution {
 
     /// The run's tasks wait, or a timer that they wait for has started.
     func didBecomeIdle() {
+        guard !largeValues.isLoading else { return runtime.onRest?(self) ?? () }
         settleOpenWork()
         watchWaits()
         if !openWaits.isEmpty, openWaits.count == waits.count, openBodyCount == 0 { runtime.rested(self) }
@@ -380,6 +398,7 @@ final class RunExecution {
         guard isRunning, !waits.isEmpty, openBodyCount == 0, retries.isEmpty, !openWork.cancelsChildren else {
             return false
         }
+        guard largeValues.isIdle else { return false }
         if isContinuing { return unfinishedWorkCount == 0 && executor.scheduler.isIdle(executor) }
         guard deliveries.isEmpty else { return false }
         guard calls.gate?.isWaiting != true, run.admittedUpdates.isEmpty, markers.areRecorded else { return false }

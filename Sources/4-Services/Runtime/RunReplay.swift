@@ -50,6 +50,8 @@ package final class RunReplay: FunctionRuns {
             clock: clock, random: SeededRandom(seed: 1)
         ) { [weak self] command, _ in self?.heard(command) }
         runtime.onRest = { [weak self] in self?.rested($0) }
+        // A check has no other trouble than a large value that does not come.
+        runtime.onTrouble = { [weak self] _, _, trouble in trouble.map { self?.end(.diverges($0.message)) } }
         self.runtime = runtime
     }
 
@@ -91,7 +93,7 @@ package final class RunReplay: FunctionRuns {
 
     private func rested(_ execution: RunExecution) {
         timer.take()?.cancel()
-        guard execution.calls.gate?.isWaiting != true else { return }
+        guard execution.calls.gate?.isWaiting != true, !execution.largeValues.isLoading else { return }
         if let outsideWaitIndex, execution.deliveredIndex >= outsideWaitIndex {
             guard execution.waitsOutside else { return end(.same) }
             // A cancellation ends such a wait at once. It does not reach a task that awaits an actor, which is allowed.

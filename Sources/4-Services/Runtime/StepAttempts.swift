@@ -120,6 +120,8 @@ package struct StepAttempt: Sendable {
     package let epoch: Epoch
     /// From 1 in each epoch. After a pause, the numbers continue from the attempts before it.
     package var attempt: UInt32
+    /// Nil for a value that is computed once.
+    var stream: StepStream?
 
     /// Nil outside the body of a step.
     package static var current: StepAttempt? { StepScope.current?.attempt }

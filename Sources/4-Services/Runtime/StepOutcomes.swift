@@ -35,12 +35,14 @@ extension RunExecution {
             var marks = claim.marks == nil ? nil : run.openSteps[position]?.call ?? claim.marks
             marks?.traits.formUnion(calls.traits)
             if outcome.wasCancelled { marks?.traits.insert(.wasCancelled) }
+            let stream = streamSenders[position]
             let checkpoint = Command.Checkpoint(
                 run: id, epoch: epoch, position: position, kind: CheckpointKind(kind), key: claim.key,
                 value: outcome.value, failure: outcome.failure, attempt: outcome.attempt,
                 begunCount: outcome.failure.isEmpty ? 0 : calls.nextPosition, exhaustion: outcome.exhaustion,
                 isFinal: outcome.isFinal, undoneKey: undoneKey,
-                call: marks, searchAttributes: outcome.searchAttributes)
+                call: marks, searchAttributes: outcome.searchAttributes, streamSerial: stream?.serial ?? 0,
+                streamBatchCount: stream?.batchCount ?? 0)
             propose(.checkpoint(checkpoint), at: position)
         }
         var last = run.pauses[position].map { StepOutcome(failure: $0.failure, attempt: $0.attemptCount) }

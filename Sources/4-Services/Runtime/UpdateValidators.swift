@@ -37,8 +37,11 @@ extension RunExecution {
 
     /// Proposes a verdict on each admitted update. Precondition: the code is at rest.
     func validateUpdates() {
-        while isRunning, !run.isPaused, markers.areRecorded, let update = validators.unchecked.popFirst() {
-            let refusal = rejection(of: update).map { outcome(of: .failure($0)) }
+        while isRunning, !run.isPaused, markers.areRecorded, !largeValues.isLoading,
+            let update = validators.unchecked.first, let input = loaded(update)
+        {
+            validators.unchecked.removeFirst()
+            let refusal = rejection(of: update, input).map { outcome(of: .failure($0)) }
             let verdict = Command.UpdateVerdict(
                 run: id, epoch: epoch, admittedIndex: update.index, failure: refusal?.failure ?? "",
                 value: refusal?.value)
@@ -47,10 +50,12 @@ extension RunExecution {
     }
 
     /// Nil also if the wait has ended, or a replay has not reached the present state. Then the second validation decides.
-    private func rejection(of update: AdmittedUpdate) -> (any Error)? {
+    private func rejection(of update: AdmittedUpdate, _ loaded: Result<Payload, StoreFailure>) -> (any Error)? {
+        let stored: Payload
+        do { stored = try loaded.get() } catch { return error }
         guard calls.gate == nil, let position = messageWaits.oldestOpenWait(for: .update, update.name),
             let check = validators.byPosition[position],
-            let input = decoded(update.value, of: "the update \"\(update.name)\"")
+            let input = decoded(stored, of: "the update \"\(update.name)\"")
         else { return nil }
         return FatalRuns.$suspect.withValue(executor) { check(input) }
     }

@@ -80,10 +80,10 @@ extension WorkflowContext {
 extension RunExecution {
     func outcome(of answer: Result<Payload, any Error>) -> StepOutcome {
         switch answer {
-        case .success(let value) where value.data.count <= limits.payloadByteCountMax:
+        case .success(let value) where value.data.count <= valueByteCountMax:
             StepOutcome(value: value, attempt: 1)
         case .success(let value):
-            StepOutcome(failure: tooLarge("answer", value.data.count, limits.payloadByteCountMax), attempt: 1)
+            StepOutcome(failure: tooLarge("answer", value.data.count, valueByteCountMax), attempt: 1)
         case .failure(is CancellationError):
             StepOutcome(failure: "the workflow has cancelled the handler of the update before its end", attempt: 1)
         case .failure(let error):

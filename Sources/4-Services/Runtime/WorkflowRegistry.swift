@@ -21,6 +21,8 @@ public struct WorkflowRegistry: Sendable {
 
     /// Transforms all values that the workflows receive and record. Nil: they are stored as JSON.
     public var codec: (any PayloadCodec)?
+    /// Keeps the values over 128 KiB. Nil: all values are in the history, and have to fit its limit.
+    public var store: (any PayloadStore)?
 
     /// Wraps each attempt of a step. The first is the outermost.
     public var middleware: [any StepMiddleware] = []

@@ -27,6 +27,8 @@ public final class WorkflowRuntime {
     private let ownLimits: WorkflowLimits
     let clock: any Clock
     let scheduler: RunScheduler
+    let transferLine = TransferLine()
+    var lastStreamSerial: UInt64 = 0
     /// Runs bodies of steps off the loop; nil: they stay on it.
     let stepExecutor: (any TaskExecutor)?
     private let submit: (Command, @escaping (ProposalOutcome) -> Void) -> Void
@@ -122,6 +124,7 @@ public final class WorkflowRuntime {
     var limits: WorkflowLimits { runs.replicatedLimits ?? ownLimits }
 
     var codec: (any PayloadCodec)? { registry.codec }
+    var store: (any PayloadStore)? { registry.store }
 
     func wrappers(ofStep name: String) -> ([any StepMiddleware], StepReplacement?) {
         (registry.middleware, registry.replacements[name])

@@ -33,6 +33,7 @@ public struct NamespaceClient: WorkflowClient {
     }
 
     public var codec: (any PayloadCodec)? { client.codec }
+    public var store: (any PayloadStore)? { client.store }
 
     private func named<Request>(_ request: Request, _ namespace: WritableKeyPath<Request, String>) -> Request {
         var request = request

@@ -52,7 +52,7 @@ public struct PausedStepHandle: Sendable {
 
     /// Records the result that the step would have returned. The run stalls if it is of another type.
     public func complete(with result: some Encodable & Sendable) async throws(WorkflowCallError) {
-        let payload = try client.encode(result, "the step's result")
+        let payload = try await client.stored(result, "the step's result", mayBeForeign: true)
         let metadata = ["encoding": Array(payload.encoding.utf8)]
         try await answer("complete", StepResult(metadata: metadata, data: payload.data))
     }

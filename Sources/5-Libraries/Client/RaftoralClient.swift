@@ -22,6 +22,7 @@ import RaftoralTransport
 /// `TraceContext.current` of the task that makes it.
 public final class RaftoralClient: WorkflowClient {
     public let codec: (any PayloadCodec)?
+    public let store: (any PayloadStore)?
     private let loop: EventLoop
     /// Nil: the loop is the program's.
     private let thread: LoopThread?
@@ -37,9 +38,10 @@ public final class RaftoralClient: WorkflowClient {
     ///   - limits: `limits.client` has the pauses, and how long calls are repeated.
     ///   - security: the files of TLS and credentials; nil: cleartext.
     ///   - codec: the one that the nodes have.
+    ///   - store: the one that the nodes have.
     public convenience init(
         peers: [HostPort], timeout: Duration = .seconds(15), limits: Limits = Limits(),
-        security: ClientSecurityFiles? = nil, codec: (any PayloadCodec)? = nil
+        security: ClientSecurityFiles? = nil, codec: (any PayloadCodec)? = nil, store: (any PayloadStore)? = nil
     ) throws {
         let thread = try LoopThread(name: "raftoral client")
         var generator = SystemRandomNumberGenerator()
@@ -48,34 +50,37 @@ public final class RaftoralClient: WorkflowClient {
             thread.loop.stop()
             throw error
         }
-        self.init(peers, thread.loop, timeout, limits, environment, codec, thread)
+        self.init(peers, thread.loop, timeout, limits, environment, codec, store, thread)
     }
 
     /// A client on a loop of the program.
     public convenience init(
         peers: [HostPort], on loop: EventLoop, timeout: Duration = .seconds(15), limits: Limits = Limits(),
-        codec: (any PayloadCodec)? = nil
+        codec: (any PayloadCodec)? = nil, store: (any PayloadStore)? = nil
     ) {
         var generator = SystemRandomNumberGenerator()
         let environment = loop.environment(disk: FileDisk(), randomSeed: generator.next())
-        self.init(peers, loop, timeout, limits, environment, codec)
+        self.init(peers, loop, timeout, limits, environment, codec, store)
     }
 
     /// As above, by TLS and with credentials. Reads the files.
     public convenience init(
         peers: [HostPort], on loop: EventLoop, timeout: Duration = .seconds(15), limits: Limits = Limits(),
-        security: ClientSecurityFiles, codec: (any PayloadCodec)? = nil
+        security: ClientSecurityFiles, codec: (any PayloadCodec)? = nil, store: (any PayloadStore)? = nil
     ) throws(SecurityFailure) {
         var generator = SystemRandomNumberGenerator()
         let environment = loop.environment(disk: FileDisk(), randomSeed: generator.next())
-        self.init(peers, loop, timeout, limits, try security.securing(peers).applied(to: environment), codec)
+        self.init(peers, loop, timeout, limits, try security.securing(peers).applied(to: environment), codec, store)
     }
 
     private init(
         _ peers: [HostPort], _ loop: EventLoop, _ timeout: Duration, _ limits: Limits, _ environment: Environment,
-        _ codec: (any PayloadCodec)?, _ thread: LoopThread? = nil
+        _ codec: (any PayloadCodec)?, _ store: (any PayloadStore)?, _ thread: LoopThread? = nil
     ) {
-        (self.loop, self.thread, self.codec) = (loop, thread, codec)
+        self.loop = loop
+        self.thread = thread
+        self.codec = codec
+        self.store = store
         self.timeout = timeout.nanoseconds
         bound = LoopOwned(ClusterChannel(peers: peers, environment: environment, limits: limits), by: loop)
     }

@@ -27,8 +27,8 @@ extension WorkflowClient {
             start = first
         }
         let firstType = NumberedFields(start.bytes(RunStartField.workflowType)).text(TypeNameField.name)
-        let isSame = firstType.isExactly(type) && payload(in: start.bytes(RunStartField.input), ifEqualTo: input) != nil
-        return isSame ? newest : nil
+        guard firstType.isExactly(type) else { return nil }
+        return try await payload(in: start.bytes(RunStartField.input), ifEqualTo: input) == nil ? nil : newest
     }
 
     /// The stored value of the signal or update that has this id, if it has the same name and an equal value.
@@ -46,7 +46,7 @@ extension WorkflowClient {
                 for event in page.events {
                     if let start = event.runStart { previous = start.text(RunStartField.continuedExecutionRunID) }
                     guard let first = event.message(kind), first.id.isExactly(id) else { continue }
-                    return first.name.isExactly(name) ? payload(in: first.input, ifEqualTo: value) : nil
+                    return first.name.isExactly(name) ? try await payload(in: first.input, ifEqualTo: value) : nil
                 }
                 token = page.token
             } while !token.isEmpty
@@ -55,9 +55,12 @@ extension WorkflowClient {
         return nil
     }
 
-    private func payload<Value>(in list: ArraySlice<UInt8>, ifEqualTo value: Value) -> Payload? {
+    private func payload<Value>(in list: ArraySlice<UInt8>, ifEqualTo value: Value) async throws(WorkflowCallError)
+        -> Payload?
+    {
         let stored = Payload(list: Array(list)) ?? .null
-        guard let first = try? decode(Value.self, stored, "the first request") else { return nil }
+        let whole = try await loaded(stored)
+        guard let first = try? decode(Value.self, whole, "the first request") else { return nil }
         return ValueDifference.path(value, first) == nil ? stored : nil
     }
 

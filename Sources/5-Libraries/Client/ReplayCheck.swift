@@ -46,6 +46,7 @@ extension WorkflowClient {
     ) async throws -> ReplayReport {
         var registry = WorkflowRegistry()
         registry.codec = codec
+        registry.store = store
         try register(&registry)
         let workflows = registry
         return try await ReplayReport(of: type, limit: limit) {

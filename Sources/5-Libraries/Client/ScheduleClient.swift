@@ -27,7 +27,7 @@ public struct ScheduleClient: Sendable {
     public func create<W: Workflow>(
         _ id: String, _ workflow: W.Type, _ input: W.Input, at spec: ScheduleSpec, options: ScheduleOptions = .init()
     ) async throws(WorkflowCallError) {
-        let schedule = try schedule(id, W.workflowType, input, spec, options)
+        let schedule = try await schedule(id, W.workflowType, input, spec, options)
         _ = try await call(
             Temporal.CreateScheduleRequest(
                 namespace: namespace, scheduleID: id, schedule: schedule, requestID: UUID().uuidString), kind: .write)
@@ -37,7 +37,7 @@ public struct ScheduleClient: Sendable {
     public func update<W: Workflow>(
         _ id: String, _ workflow: W.Type, _ input: W.Input, at spec: ScheduleSpec, options: ScheduleOptions = .init()
     ) async throws(WorkflowCallError) {
-        let schedule = try schedule(id, W.workflowType, input, spec, options)
+        let schedule = try await schedule(id, W.workflowType, input, spec, options)
         _ = try await call(
             Temporal.UpdateScheduleRequest(
                 namespace: namespace, scheduleID: id, schedule: schedule, requestID: UUID().uuidString), kind: .write)
@@ -92,8 +92,8 @@ public struct ScheduleClient: Sendable {
     private func schedule(
         _ id: String, _ type: String, _ input: some Sendable, _ spec: ScheduleSpec,
         _ options: ScheduleOptions
-    ) throws(WorkflowCallError) -> Temporal.Schedule {
-        let payload = try client.encode(input, "the input")
+    ) async throws(WorkflowCallError) -> Temporal.Schedule {
+        let payload = try await client.stored(input, "the input")
         let action = Temporal.NewWorkflowExecutionInfo(
             workflowID: options.workflowID ?? id, workflowType: .init(name: type),
             taskQueue: .init(name: SwiftStart.taskQueue, kind: .normal), input: payload.list)

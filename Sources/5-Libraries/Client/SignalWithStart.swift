@@ -37,13 +37,14 @@ extension WorkflowClient {
         if !signalID.isEmpty { header = header.setting(header: SDKName.chosenIDHeader) }
         var start = Temporal.StartWorkflowExecutionRequest(
             namespace: namespaceName, workflowID: id, workflowType: .init(name: W.workflowType),
-            taskQueue: .init(name: SwiftStart.taskQueue, kind: .normal), input: try encode(input, "the input").list,
+            taskQueue: .init(name: SwiftStart.taskQueue, kind: .normal),
+            input: try await stored(input, "the input").list,
             identity: "raftoral", requestID: signalID.isEmpty ? UUID().uuidString.lowercased() : signalID)
         start.header = header
         do throws(CommandRejection) { try start.set(chosen, runsIDsOnce: true) } catch {
             throw .call(GRPCStatus(.invalidArgument, error.description))
         }
-        let request = start.with(signal: signal.name, input: try encode(value, "the signal's value").list)
+        let request = start.with(signal: signal.name, input: try await stored(value, "the signal's value").list)
         do throws(WorkflowCallError) {
             _ = try await send(request, kind: .write)
         } catch {

@@ -96,15 +96,17 @@ public struct StartedWorkflow<W: Workflow>: Sendable {
         let answer: GetWorkflowResultResponse
         do { answer = try await client.workflowResult(request, timeout: timeout) } catch { throw .call(error) }
         guard answer.status == .completed else {
-            if let failure = failure(in: answer.result) { throw .failed(failure) }
+            if let failure = try await failure(in: answer.result) { throw .failed(failure) }
             throw .ended(answer.status, failure: client.plain(answer.failure))
         }
-        do { return try client.decode(W.Output.self, answer.result, "the result") } catch { throw .call(error) }
+        do { return try await client.read(W.Output.self, answer.result, "the result") } catch { throw .call(error) }
     }
 
     /// The error that the run threw, when it is of the workflow's own type.
-    private func failure(in payload: Payload?) -> W.Failure? {
-        payload.flatMap { try? client.decode(W.Failure.self, $0, "the error") }
+    private func failure(in payload: Payload?) async throws(WorkflowRunError<W.Failure>) -> W.Failure? {
+        let error: Payload?
+        do { error = try await client.loaded(payload) } catch { throw .call(error) }
+        return error.flatMap { try? client.decode(W.Failure.self, $0, "the error") }
     }
 
     /// A value of `StartOptions.memo`; nil when the run has none of this key.
@@ -122,7 +124,7 @@ public struct StartedWorkflow<W: Workflow>: Sendable {
         _ signal: WorkflowSignal<Value>, _ value: Value, id: String = ""
     ) async throws(WorkflowCallError) {
         try client.requireExact(value, for: W.self, "the signal")
-        try await handle.send(signal, value, id: id)
+        try await handle.send(signal, value, id: id, mayBeForeign: false)
     }
 
     /// Has the run do something, and waits for its answer. An error that it answers with is thrown as `.failed`, or as `.refused`
@@ -136,10 +138,10 @@ public struct StartedWorkflow<W: Workflow>: Sendable {
         let answer: UpdateWorkflowResponse
         do { answer = try await ask(update.name, input, id: id) } catch { throw .call(error) }
         guard answer.failure.isEmpty else {
-            if let failure = failure(in: answer.result) { throw .failed(failure) }
+            if let failure = try await failure(in: answer.result) { throw .failed(failure) }
             throw .refused(client.plain(answer.failure))
         }
-        do { return try client.decode(Output.self, answer.result, "the answer") } catch { throw .call(error) }
+        do { return try await client.read(Output.self, answer.result, "the answer") } catch { throw .call(error) }
     }
 
     private func ask(
@@ -148,7 +150,7 @@ public struct StartedWorkflow<W: Workflow>: Sendable {
         try client.requireExact(input, for: W.self, "the update's input")
         var request = UpdateWorkflowRequest(
             workflowID: handle.workflowID, runID: handle.runID, name: name,
-            input: try client.encode(input, "the update's input"), requestID: id, hasChosenID: !id.isEmpty)
+            input: try await client.stored(input, "the update's input"), requestID: id, hasChosenID: !id.isEmpty)
         do throws(WorkflowCallError) {
             return try await client.updateWorkflow(request)
         } catch {
@@ -164,7 +166,7 @@ public struct StartedWorkflow<W: Workflow>: Sendable {
     public func query<Value>(_ query: QueryDefinition<Value>) async throws(WorkflowCallError) -> Value? {
         let request = QueryWorkflowRequest(workflowID: handle.workflowID, runID: handle.runID, name: query.name)
         guard let value = try await client.queryWorkflow(request).value else { return nil }
-        return try client.decode(Value.self, value, "the query \"\(query.name)\"")
+        return try await client.read(Value.self, value, "the query \"\(query.name)\"")
     }
 
     /// What the run reports, from its last report on, until it ends. A slow reader gets the newest report, and not all of them.

@@ -8,6 +8,8 @@ import RaftoralTransport
 public protocol WorkflowClient: Sendable {
     /// Transforms the values that starts and handles send and receive. The calls that take requests pass payloads as they are.
     var codec: (any PayloadCodec)? { get }
+    /// Keeps the values over 128 KiB that starts and handles send, and has those that they receive.
+    var store: (any PayloadStore)? { get }
 
     func startWorkflow(_ request: StartWorkflowRequest) async throws(WorkflowCallError) -> StartWorkflowResponse
 
@@ -53,6 +55,7 @@ public protocol WorkflowClient: Sendable {
 // For clients of programs that were written when these calls did not exist.
 extension WorkflowClient {
     public var codec: (any PayloadCodec)? { nil }
+    public var store: (any PayloadStore)? { nil }
 
     public func terminateWorkflow(
         _ request: TerminateWorkflowRequest
@@ -115,7 +118,8 @@ extension WorkflowClient {
         _ type: String, version: UInt32, _ input: some Sendable, id: String, requestID: String, _ options: StartOptions
     ) async throws(WorkflowCallError) -> StartWorkflowResponse {
         let request = StartWorkflowRequest(
-            workflowID: id, type: type, version: version, input: try encode(input, "the input"), requestID: requestID,
+            workflowID: id, type: type, version: version, input: try await stored(input, "the input"),
+            requestID: requestID,
             options: try RunOptions.make(options, for: self))
         do throws(WorkflowCallError) {
             return try await startWorkflow(request)
@@ -212,7 +216,7 @@ public struct WorkflowHandle<Output: Sendable>: Sendable {
         let request = GetWorkflowResultRequest(workflowID: workflowID, runID: runID)
         let answer = try await client.workflowResult(request, timeout: timeout)
         guard answer.status == .completed else { throw .ended(answer.status, failure: client.plain(answer.failure)) }
-        return try client.decode(Output.self, answer.result, "the result")
+        return try await client.read(Output.self, answer.result, "the result")
     }
 
     /// A value of `StartOptions.memo`; nil when the run has none of this key.
@@ -241,9 +245,15 @@ public struct WorkflowHandle<Output: Sendable>: Sendable {
     public func send<Value>(
         _ signal: WorkflowSignal<Value>, _ value: Value, id: String = ""
     ) async throws(WorkflowCallError) {
+        try await send(signal, value, id: id, mayBeForeign: true)
+    }
+
+    func send<Value>(
+        _ signal: WorkflowSignal<Value>, _ value: Value, id: String, mayBeForeign: Bool
+    ) async throws(WorkflowCallError) {
         var request = SignalWorkflowRequest(
             workflowID: workflowID, runID: runID, name: signal.name,
-            value: try client.encode(value, "the signal's value"), requestID: id)
+            value: try await client.stored(value, "the signal's value", mayBeForeign: mayBeForeign), requestID: id)
         request.hasChosenID = !id.isEmpty
         do throws(WorkflowCallError) {
             _ = try await client.signalWorkflow(request)

@@ -122,7 +122,7 @@ private struct Recorded: Decodable {
 
         var summary: CheckpointSummary {
             CheckpointSummary(
-                position: position, key: key, kind: kind, value: value.map { Payload(data: Array($0.utf8)) },
+                position: position, key: key, kind: kind, value: value.map { Payload(printed: $0) },
                 failure: failure, attempt: attempt, logIndex: LogIndex(logIndex), isPending: isPending ?? false,
                 id: id ?? "", marks: marks ?? "", durationMilliseconds: durationMilliseconds ?? 0)
         }
@@ -147,11 +147,20 @@ private struct Recorded: Decodable {
                 summary: WorkflowSummary(
                     workflowID: summary.workflowID, runID: run, type: summary.type, version: summary.version,
                     status: status, runUUID: summary.runUUID ?? ""),
-                input: input.map { Payload(data: Array($0.utf8)) },
+                input: input.map { Payload(printed: $0) },
                 checkpoints: checkpoints.map(\.summary),
                 cancelLogIndex: LogIndex(cancelLogIndex ?? 0), cancelReason: cancelReason ?? "",
                 namesCalls: namesCalls ?? false, openSteps: openSteps?.map(\.summary) ?? [],
                 isRepaired: isRepaired ?? false, followsContract: followsContract ?? false)
         }
+    }
+}
+
+extension Payload {
+    /// As the command line prints it: JSON, which a reference follows after its encoding.
+    fileprivate init(printed text: String) {
+        let prefix = (SDKName.referenceEncoding + " ").utf8
+        guard text.utf8.starts(with: prefix) else { self = Payload(data: Array(text.utf8)); return }
+        self.init(encoding: SDKName.referenceEncoding, data: Array(text.utf8.dropFirst(prefix.count)))
     }
 }

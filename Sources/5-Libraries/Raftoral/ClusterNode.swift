@@ -20,6 +20,7 @@ import RaftoralTransport
 /// swift-service-lifecycle; other programs call `serve` in a task of theirs.
 public final class ClusterNode: WorkflowClient {
     public let codec: (any PayloadCodec)?
+    public let store: (any PayloadStore)?
     private let configuration: NodeConfiguration
     private let security: SecurityFiles
     private let adminAddress: HostPort?
@@ -34,15 +35,19 @@ public final class ClusterNode: WorkflowClient {
     ///   - adminAddress: where to serve metrics, health and state over HTTP/1.1; nil: nowhere.
     ///   - log: takes the lines of the node and of `WorkflowContext.log`.
     ///   - codec: for the workflows, and for the calls of the node.
+    ///   - store: keeps their values over 128 KiB.
+    ///   - middleware: wraps the attempts of all steps.
     ///   - workflows: those that this node can execute. It gets runs of no others.
     @_disfavoredOverload
     public init(
         _ configuration: NodeConfiguration, adminAddress: HostPort? = nil, security: SecurityFiles = SecurityFiles(),
-        log: RaftoralLogger = .standard(), codec: (any PayloadCodec)? = nil,
+        log: RaftoralLogger = .standard(), codec: (any PayloadCodec)? = nil, store: (any PayloadStore)? = nil,
+        middleware: [any StepMiddleware] = [],
         @WorkflowList workflows: () -> [any Workflow]
     ) {
         self.configuration = configuration
         self.codec = codec
+        self.store = store
         self.adminAddress = adminAddress
         self.security = security
         logger = log
@@ -52,6 +57,8 @@ public final class ClusterNode: WorkflowClient {
         let workflows = workflows()
         register = { registry in
             registry.codec = codec
+            registry.store = store
+            registry.middleware = middleware
             for workflow in workflows { registry.register(workflow) }
         }
     }

@@ -34,6 +34,7 @@ public final class RunningNode: WorkflowClient {
     public let clientAddress: HostPort?
     /// That of its workflows.
     public let codec: (any PayloadCodec)?
+    public let store: (any PayloadStore)?
     private let loop: EventLoop
     /// Where metrics, health and state are served, if they are.
     public let adminAddress: HostPort?
@@ -45,9 +46,10 @@ public final class RunningNode: WorkflowClient {
 
     private init(
         _ node: Node, _ admin: AdminServer?, _ security: Security, _ files: SecurityFiles, _ loop: EventLoop,
-        _ logger: RaftoralLogger, _ codec: (any PayloadCodec)?
+        _ logger: RaftoralLogger, _ workflows: WorkflowRegistry
     ) {
-        self.codec = codec
+        codec = workflows.codec
+        store = workflows.store
         id = node.id
         clusterID = node.clusterID
         address = node.advertisedAddress
@@ -185,7 +187,7 @@ public final class RunningNode: WorkflowClient {
                 security.warnIfOpen(configuration.address)
                 if let address = configuration.clientAddress { security.warnIfOpen(address) }
                 isRunning = true
-                return .success(RunningNode(node, admin, security, files, loop, logger, workflows.codec))
+                return .success(RunningNode(node, admin, security, files, loop, logger, workflows))
             } catch {
                 admin?.close()
                 security.close()

@@ -14,22 +14,27 @@ import RaftoralTelemetry
 /// - Parameters:
 ///   - workflows: those that this node can execute. It gets runs of no others.
 ///   - codec: for the workflows, and for the calls of the node.
+///   - store: keeps their values over 128 KiB.
+///   - middleware: wraps the attempts of all steps.
 ///   - adminAddress: where to serve metrics, health and state over HTTP/1.1; nil: nowhere.
 ///   - log: takes the lines of the node and of `WorkflowContext.log`.
 @_disfavoredOverload
 public func withNode<Output>(
     _ configuration: NodeConfiguration, workflows: any Workflow..., codec: (any PayloadCodec)? = nil,
+    store: (any PayloadStore)? = nil, middleware: [any StepMiddleware] = [],
     adminAddress: HostPort? = nil, security: SecurityFiles = SecurityFiles(),
     log: RaftoralLogger = .standard(), body: (_ node: RunningNode) async throws -> Output
 ) async throws -> Output {
     try await runNode(
-        configuration, workflows: workflows, codec: codec, adminAddress: adminAddress, security: security, log: log,
+        configuration, workflows: workflows, codec: codec, store: store, middleware: middleware,
+        adminAddress: adminAddress, security: security, log: log,
         body: body)
 }
 
 /// `withNode` for an array, because one overload cannot pass its variadic arguments to another.
 func runNode<Output>(
-    _ configuration: NodeConfiguration, workflows: [any Workflow], codec: (any PayloadCodec)?, adminAddress: HostPort?,
+    _ configuration: NodeConfiguration, workflows: [any Workflow], codec: (any PayloadCodec)?,
+    store: (any PayloadStore)?, middleware: [any StepMiddleware], adminAddress: HostPort?,
     security: SecurityFiles, log: RaftoralLogger, body: (_ node: RunningNode) async throws -> Output
 ) async throws -> Output {
     try await withLoopThread(name: "raftoral", limits: configuration.limits.reactor) { loop in
@@ -37,6 +42,8 @@ func runNode<Output>(
             configuration, on: loop, adminAddress: adminAddress, security: security, log: log
         ) { registry in
             registry.codec = codec
+            registry.store = store
+            registry.middleware = middleware
             for workflow in workflows { registry.register(workflow) }
         }
         let outcome: Result<Output, any Error>

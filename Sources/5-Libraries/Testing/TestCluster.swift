@@ -20,17 +20,21 @@ import RaftoralTelemetry
 /// The cluster replays each run after every step. If the code then differs, as `Date()`, `UUID()` or a loop over a `Dictionary` make
 /// it, the cluster stops, and this function throws `ReplayDiverged`.
 public func withTestCluster<Output: Sendable>(
-    _ workflows: any Workflow..., codec: (any PayloadCodec)? = nil,
+    _ workflows: any Workflow..., codec: (any PayloadCodec)? = nil, store: (any PayloadStore)? = nil,
+    middleware: [any StepMiddleware] = [], steps: [String: StepReplacement] = [:],
     body: (_ cluster: RunningNode, _ time: TestTime) async throws -> Output
 ) async throws -> Output {
     try await withTestCluster(
         registering: { registry in
             registry.codec = codec
+            registry.store = store
+            registry.middleware = middleware
+            registry.replacements = steps
             for workflow in workflows { registry.register(workflow) }
         }, body: body)
 }
 
-/// As `withTestCluster(_:codec:body:)`, for workflows that are functions.
+/// As `withTestCluster(_:codec:store:middleware:steps:body:)`, for workflows that are functions.
 public func withTestCluster<Output: Sendable>(
     registering register: (inout WorkflowRegistry) throws -> Void,
     body: (_ cluster: RunningNode, _ time: TestTime) async throws -> Output

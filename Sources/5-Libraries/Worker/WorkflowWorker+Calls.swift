@@ -7,6 +7,7 @@ import RaftoralRuntime
 
 extension WorkflowWorker: WorkflowClient {
     public var codec: (any PayloadCodec)? { cluster.codec }
+    public var store: (any PayloadStore)? { cluster.store }
     private var client: NamespaceClient { cluster.namespace(configuration.namespace) }
 
     public func workflowResult(

@@ -41,19 +41,24 @@ public final class WorkflowWorker: Sendable {
     ///   - security: the files of TLS and credentials, which need the role `worker`; nil: cleartext.
     ///   - log: takes the lines of the worker and of `WorkflowContext.log`.
     ///   - codec: for the workflows, and for the calls of the worker.
+    ///   - store: keeps their values over 128 KiB.
+    ///   - middleware: wraps the attempts of all steps.
     ///   - workflows: those that this worker can execute. It gets runs of no others.
     @_disfavoredOverload
     public convenience init(
         _ configuration: WorkerConfiguration, security: ClientSecurityFiles? = nil, log: RaftoralLogger = .standard(),
-        codec: (any PayloadCodec)? = nil, @WorkflowList workflows: () -> [any Workflow]
+        codec: (any PayloadCodec)? = nil, store: (any PayloadStore)? = nil, middleware: [any StepMiddleware] = [],
+        @WorkflowList workflows: () -> [any Workflow]
     ) throws {
         var registry = WorkflowRegistry()
         registry.codec = codec
+        registry.store = store
+        registry.middleware = middleware
         for workflow in workflows() { registry.register(workflow) }
         try self.init(configuration, registry: registry, security: security, log: log)
     }
 
-    /// As above, for a registry: it also takes workflows that are functions, and middleware.
+    /// As above, for a registry: it also takes workflows that are functions.
     @_disfavoredOverload
     public init(
         _ configuration: WorkerConfiguration, registry: WorkflowRegistry, security: ClientSecurityFiles? = nil,
@@ -61,7 +66,8 @@ public final class WorkflowWorker: Sendable {
     ) throws {
         options = try configuration.options(for: registry)
         cluster = try RaftoralClient(
-            peers: configuration.peers, limits: configuration.limits, security: security, codec: registry.codec)
+            peers: configuration.peers, limits: configuration.limits, security: security, codec: registry.codec,
+            store: registry.store)
         self.configuration = configuration
         self.registry = registry
         self.security = security?.securing(configuration.peers)

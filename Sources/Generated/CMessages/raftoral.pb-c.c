@@ -15781,7 +15781,7 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__search_at
   (ProtobufCMessageInit) raftoral__describe_workflow_response__search_attributes_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[20] =
+static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[22] =
 {
   {
     "summary",
@@ -16023,11 +16023,36 @@ static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "event_count",
+    840,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeWorkflowResponse, event_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reset_run_uuid",
+    841,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeWorkflowResponse, reset_run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__describe_workflow_response__field_indices_by_name[] = {
   7,   /* field[7] = cancel_log_index */
   8,   /* field[8] = cancel_reason */
   4,   /* field[4] = checkpoints */
+  20,   /* field[20] = event_count */
   3,   /* field[3] = failure */
   18,   /* field[18] = follows_contract */
   12,   /* field[12] = further_arguments */
@@ -16040,13 +16065,14 @@ static const unsigned raftoral__describe_workflow_response__field_indices_by_nam
   11,   /* field[11] = next_page_token */
   19,   /* field[19] = objects */
   16,   /* field[16] = open_steps */
+  21,   /* field[21] = reset_run_uuid */
   2,   /* field[2] = result */
   10,   /* field[10] = search_attributes */
   0,   /* field[0] = summary */
   5,   /* field[5] = traceparent */
   6,   /* field[6] = tracestate */
 };
-static const ProtobufCIntRange raftoral__describe_workflow_response__number_ranges[6 + 1] =
+static const ProtobufCIntRange raftoral__describe_workflow_response__number_ranges[7 + 1] =
 {
   { 1, 0 },
   { 130, 12 },
@@ -16054,7 +16080,8 @@ static const ProtobufCIntRange raftoral__describe_workflow_response__number_rang
   { 540, 15 },
   { 800, 18 },
   { 830, 19 },
-  { 0, 20 }
+  { 840, 20 },
+  { 0, 22 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descriptor =
 {
@@ -16064,10 +16091,10 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descripto
   "Raftoral__DescribeWorkflowResponse",
   "raftoral",
   sizeof(Raftoral__DescribeWorkflowResponse),
-  20,
+  22,
   raftoral__describe_workflow_response__field_descriptors,
   raftoral__describe_workflow_response__field_indices_by_name,
-  6,  raftoral__describe_workflow_response__number_ranges,
+  7,  raftoral__describe_workflow_response__number_ranges,
   (ProtobufCMessageInit) raftoral__describe_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -1955,8 +1955,12 @@ public struct DescribeWorkflowResponse: WireMessage {
     public var followsContract: Bool
     /// Of such a run. Only the first page has it.
     public var objects: Optional<RunObjects>
+    /// Of its history.
+    public var eventCount: UInt64
+    /// The run that a reset or a repair has made of this one; empty: none.
+    public var resetRunUUID: String
 
-    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "", memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:], furtherArguments: [Payload] = [], nextIdempotencyKey: String = "", isExported: Bool = false, namesCalls: Bool = false, openSteps: [CheckpointSummary] = [], isRepaired: Bool = false, nextPageToken: String = "", followsContract: Bool = false, objects: RunObjects? = nil) {
+    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "", memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:], furtherArguments: [Payload] = [], nextIdempotencyKey: String = "", isExported: Bool = false, namesCalls: Bool = false, openSteps: [CheckpointSummary] = [], isRepaired: Bool = false, nextPageToken: String = "", followsContract: Bool = false, objects: RunObjects? = nil, eventCount: UInt64 = 0, resetRunUUID: String = "") {
         self.summary = summary
         self.input = input
         self.result = result
@@ -1976,6 +1980,8 @@ public struct DescribeWorkflowResponse: WireMessage {
         self.nextPageToken = nextPageToken
         self.followsContract = followsContract
         self.objects = objects
+        self.eventCount = eventCount
+        self.resetRunUUID = resetRunUUID
     }
 }
 
@@ -2012,11 +2018,15 @@ extension DescribeWorkflowResponse: ProtobufMessage {
             isRepaired: raw.pointee.is_repaired != 0,
             nextPageToken: try FieldReader.text(raw.pointee.next_page_token, "raftoral.DescribeWorkflowResponse.next_page_token"),
             followsContract: raw.pointee.follows_contract != 0,
-            objects: try FieldReader.message(raw.pointee.objects))
+            objects: try FieldReader.message(raw.pointee.objects),
+            eventCount: raw.pointee.event_count,
+            resetRunUUID: try FieldReader.text(raw.pointee.reset_run_uuid, "raftoral.DescribeWorkflowResponse.reset_run_uuid"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.resetRunUUID.isEmpty { writer.text(841, self.resetRunUUID) }
+        if self.eventCount != 0 { writer.varint(840, UInt64(truncatingIfNeeded: self.eventCount)) }
         if let value = self.objects { do { let mark = writer.count; value.write(to: &writer); writer.header(830, since: mark) } }
         if self.followsContract { writer.varint(800, self.followsContract ? 1 : 0) }
         if self.isRepaired { writer.varint(542, self.isRepaired ? 1 : 0) }

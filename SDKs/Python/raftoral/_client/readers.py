@@ -15,7 +15,7 @@ from .._wire import schema as pb
 from .._wire.channel import Channel
 from .._wire.codec import payloads_of
 from .._wire.formats import REFERENCES_HEADER, has_format_header
-from .._wire.names import SDK_PREFIX, STREAM_SIGNAL
+from .._wire.names import SDK_PREFIX, STREAM_SIGNAL, SWIFT_QUEUE
 from .._wire.transfers import Transferred
 
 # A page of this size usually has the first workflow task.
@@ -51,6 +51,9 @@ async def _by_history(channel: Channel, run: pb.WorkflowExecution) -> _Reader:
         started = event.workflow_execution_started_event_attributes
         if has_format_header(started.header.fields) or list(payloads_of(started.input, [], "references")):
             return "able"
+        # Its code may have no store, so it gets a reference only for a value that cannot stay.
+        if started.task_queue.name == SWIFT_QUEUE:
+            return "absent"
         if event.event_type == pb.EVENT_TYPE_WORKFLOW_TASK_COMPLETED:
             return "able" if event.workflow_task_completed_event_attributes.sdk_metadata.sdk_name.startswith(SDK_PREFIX) else "unable"
     return "undecided"

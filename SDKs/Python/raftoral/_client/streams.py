@@ -14,7 +14,7 @@ from typing import Any, Literal
 from .. import _values as values
 from .._errors import CallError, UsageError
 from .._wire import schema as pb
-from .._wire.names import BATCH_COUNT_MARK, REWOUND_REASON, STREAM_SIGNAL
+from .._wire.names import BATCH_COUNT_MARK, REWOUND_REASON, STREAM_SIGNAL, SWIFT_QUEUE
 from .client import Client
 from .runs import next_run_id, successor
 
@@ -107,8 +107,9 @@ class _Reader:
         except (ValueError, TypeError, KeyError, OverflowError):
             # Anyone who may signal the run can use this name.
             return []
-        # Temporal's server also stores the batches of an attempt that has ended, and repeats them after a reset.
-        if step not in self.open or (former := self.newest.get(step)) and position <= former:
+        # Temporal's server also stores the batches of an attempt that has ended, and repeats them after a reset. A Swift step has
+        # no event before its end, so the node checks its batches.
+        if step not in self.open and "swift" not in batch or (former := self.newest.get(step)) and position <= former:
             return []
         parts = self.restart({step}) if former and former[:2] != position[:2] else []
         self.newest[step] = position
@@ -125,6 +126,9 @@ async def _inherited(client: Client, execution: pb.WorkflowExecution) -> tuple[s
     reader = _Reader()
     async for page in client.pages(execution, wait_new_event=True):
         for event in page.events:
+            # No event says where the reset of a Swift run begins, so it is read anew.
+            if event.workflow_execution_started_event_attributes.task_queue.name == SWIFT_QUEUE:
+                return set(), 0
             if reader.resetting == execution.run_id and event.event_type == pb.EVENT_TYPE_WORKFLOW_TASK_SCHEDULED:
                 return set(reader.steps.values()) - reader.open, event.event_id
             reader.read(event)

@@ -38,6 +38,8 @@ DEFAULT_ATTEMPTS = 43
 KEYS_HEADER = "raftoral-keys"
 # The header of a plain start with a chosen id. The node puts the namespace's seed into it.
 SEED_HEADER = "raftoral-seed"
+# The task queue of all Swift workflows.
+SWIFT_QUEUE = "raftoral/functions"
 # The header that carries unread signals to the next run.
 SIGNALS_HEADER = "raftoral-signals"
 # The header that delays a child or a call, in decimal milliseconds.

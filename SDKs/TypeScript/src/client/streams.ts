@@ -7,7 +7,7 @@ import { CallError, Unfit, UsageError } from "../errors";
 import type { Chunk } from "../types";
 import { LENIENT } from "../values/rules";
 import { lengthOf } from "../wire/durations";
-import { BATCH_COUNT_MARK, REWOUND_REASON, STREAM_SIGNAL } from "../wire/names";
+import { BATCH_COUNT_MARK, REWOUND_REASON, STREAM_SIGNAL, SWIFT_QUEUE } from "../wire/names";
 import { EventType, type HistoryEvent, type Payload, WorkflowTaskFailedCause } from "../wire/schema";
 import type { Client } from "./client";
 import { endOfStep, nextRunId, successor } from "./runs";
@@ -24,15 +24,18 @@ interface Batch {
   /** The beginning and the number of its attempt, and its own number. */
   position: number[];
   values?: unknown[];
+  /** A Swift step has no event before its end, so the node has checked the batch. */
+  isChecked: boolean;
 }
 
 function parse([label, content]: Payload[]): Batch | undefined {
   try {
-    const { step, began, attempt, sequence } = JSON.parse(label.data.toString());
+    const { step, began, attempt, sequence, swift } = JSON.parse(label.data.toString());
     const batch = {
       step: String(step),
       position: [began, attempt, sequence],
       values: content && [...(LENIENT.take(content) as unknown[])],
+      isChecked: swift !== undefined,
     };
     return batch.position.every(Number.isInteger) ? batch : undefined;
   } catch (error) {
@@ -110,7 +113,7 @@ class Reader {
 
   private readBatch(batch?: Batch): Part[] {
     // Temporal's server also stores the batches of an attempt that has ended, and repeats them after a reset.
-    if (!batch || !this.open.has(batch.step)) return [];
+    if (!batch || !(batch.isChecked || this.open.has(batch.step))) return [];
     const [{ step, position, values }, former] = [batch, this.positions.get(batch.step)];
     if (former && !isAfter(position, former)) return [];
     const continues = former && !isAfter(position.slice(0, 2), former);
@@ -128,6 +131,8 @@ async function inherited(pages: AsyncIterable<HistoryEvent[]>, runId: string): P
   const reader = new Reader();
   for await (const page of pages) {
     for (const event of page) {
+      // No event says where the reset of a Swift run begins, so it is read anew.
+      if (event.workflowExecutionStartedEventAttributes.taskQueue.name === SWIFT_QUEUE) return [new Set(), 0];
       if (reader.resetting === runId && event.eventType === EventType.WORKFLOW_TASK_SCHEDULED) {
         return [new Set([...reader.steps.values()].filter((step) => !reader.open.has(step))), event.eventId];
       }

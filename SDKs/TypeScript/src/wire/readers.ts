@@ -8,7 +8,7 @@ import { CallError, UsageError } from "../errors";
 import { type Channel, failBefore } from "./channel";
 import { payloadsOf } from "./codec";
 import { REFERENCES_HEADER } from "./formats";
-import { SDK_PREFIX } from "./names";
+import { SDK_PREFIX, SWIFT_QUEUE } from "./names";
 import { encode, has } from "./protobuf";
 import * as api from "./schema";
 import type { Effort } from "./transfers";
@@ -51,8 +51,10 @@ function deliveries(name: keyof api.Messages, message: unknown, parent?: api.Wor
 
 async function byHistory(channel: Channel, execution: api.WorkflowExecution): Promise<Reader> {
   for await (const event of channel.storedEvents(execution, FIRST_EVENT_COUNT)) {
-    const { header, input } = event.workflowExecutionStartedEventAttributes;
+    const { header, input, taskQueue } = event.workflowExecutionStartedEventAttributes;
     if (header.fields[REFERENCES_HEADER] || [...payloadsOf("Payloads", input, [], "references")].length) return "able";
+    // Its code may have no store, so it gets a reference only for a value that cannot stay.
+    if (taskQueue.name === SWIFT_QUEUE) return "absent";
     if (event.eventType !== api.EventType.WORKFLOW_TASK_COMPLETED) continue;
     return event.workflowTaskCompletedEventAttributes.sdkMetadata.sdkName.startsWith(SDK_PREFIX) ? "able" : "unable";
   }

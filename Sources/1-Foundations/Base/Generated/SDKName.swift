@@ -40,6 +40,8 @@ package enum SDKName {
     package static let keysHeader = "raftoral-keys"
     /// The header of a plain start with a chosen id. The node puts the namespace's seed into it.
     package static let seedHeader = "raftoral-seed"
+    /// The task queue of all Swift workflows.
+    package static let swiftQueue = "raftoral/functions"
     /// The header that carries unread signals to the next run.
     package static let signalsHeader = "raftoral-signals"
     /// The header that delays a child or a call, in decimal milliseconds.

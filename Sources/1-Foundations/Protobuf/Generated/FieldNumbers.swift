@@ -275,6 +275,17 @@ public enum EventField {
     @inlinable public static var workflowExecutionStartedEventAttributes: UInt64 { 6 }
     @inlinable public static var workflowExecutionSignaledEventAttributes: UInt64 { 26 }
     @inlinable public static var workflowExecutionUpdateAcceptedEventAttributes: UInt64 { 46 }
+    @inlinable public static var activityTaskStartedEventAttributes: UInt64 { 16 }
+    @inlinable public static var activityTaskCompletedEventAttributes: UInt64 { 17 }
+    @inlinable public static var activityTaskFailedEventAttributes: UInt64 { 18 }
+    @inlinable public static var activityTaskTimedOutEventAttributes: UInt64 { 19 }
+    @inlinable public static var activityTaskCanceledEventAttributes: UInt64 { 23 }
+    @inlinable public static var workflowTaskScheduledEventAttributes: UInt64 { 10 }
+    @inlinable public static var workflowTaskFailedEventAttributes: UInt64 { 14 }
+    @inlinable public static var workflowExecutionCompletedEventAttributes: UInt64 { 7 }
+    @inlinable public static var workflowExecutionFailedEventAttributes: UInt64 { 8 }
+    @inlinable public static var workflowExecutionTimedOutEventAttributes: UInt64 { 9 }
+    @inlinable public static var workflowExecutionContinuedAsNewEventAttributes: UInt64 { 33 }
 }
 
 /// Numbers of the fields of `temporal.api.history.v1.WorkflowExecutionStartedEventAttributes`.
@@ -300,8 +311,61 @@ public enum AcceptedUpdateField {
 
 /// Numbers of the fields of `temporal.api.history.v1.ActivityTaskScheduledEventAttributes`.
 public enum ScheduledActivityField {
+    @inlinable public static var activityID: UInt64 { 1 }
     @inlinable public static var header: UInt64 { 5 }
     @inlinable public static var input: UInt64 { 6 }
+}
+
+/// Numbers of the fields of `temporal.api.history.v1.ActivityTaskStartedEventAttributes`.
+public enum StartedActivityField {
+    @inlinable public static var scheduledEventID: UInt64 { 1 }
+    @inlinable public static var attempt: UInt64 { 4 }
+}
+
+/// Numbers of the fields of `temporal.api.history.v1.ActivityTaskCompletedEventAttributes`.
+public enum CompletedActivityField {
+    @inlinable public static var scheduledEventID: UInt64 { 2 }
+    @inlinable public static var identity: UInt64 { 4 }
+}
+
+/// Numbers of the fields of `temporal.api.history.v1.ActivityTaskFailedEventAttributes`.
+public enum FailedActivityField {
+    @inlinable public static var scheduledEventID: UInt64 { 2 }
+}
+
+/// Numbers of the fields of `temporal.api.history.v1.ActivityTaskTimedOutEventAttributes`.
+public enum TimedOutActivityField {
+    @inlinable public static var scheduledEventID: UInt64 { 2 }
+}
+
+/// Numbers of the fields of `temporal.api.history.v1.ActivityTaskCanceledEventAttributes`.
+public enum CanceledActivityField {
+    @inlinable public static var scheduledEventID: UInt64 { 3 }
+}
+
+/// Numbers of the fields of `temporal.api.history.v1.WorkflowTaskFailedEventAttributes`.
+public enum FailedTaskField {
+    @inlinable public static var newRunID: UInt64 { 7 }
+}
+
+/// Numbers of the fields of `temporal.api.history.v1.WorkflowExecutionCompletedEventAttributes`.
+public enum CompletedRunField {
+    @inlinable public static var newExecutionRunID: UInt64 { 3 }
+}
+
+/// Numbers of the fields of `temporal.api.history.v1.WorkflowExecutionFailedEventAttributes`.
+public enum FailedRunField {
+    @inlinable public static var newExecutionRunID: UInt64 { 4 }
+}
+
+/// Numbers of the fields of `temporal.api.history.v1.WorkflowExecutionTimedOutEventAttributes`.
+public enum TimedOutRunField {
+    @inlinable public static var newExecutionRunID: UInt64 { 2 }
+}
+
+/// Numbers of the fields of `temporal.api.history.v1.WorkflowExecutionContinuedAsNewEventAttributes`.
+public enum ContinuedRunField {
+    @inlinable public static var newExecutionRunID: UInt64 { 1 }
 }
 
 /// Numbers of the fields of `temporal.api.history.v1.TimerStartedEventAttributes`.

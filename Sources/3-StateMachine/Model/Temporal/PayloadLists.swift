@@ -7,14 +7,23 @@ extension Payload {
     package var list: [UInt8] { FieldWriter.encode { writeList(to: &$0) } }
 
     package func writeList(to list: inout FieldWriter) {
-        list.field(PayloadsField.payloads) { payload in
-            payload.field(PayloadField.data) { $0.write(data) }
-            if encoding == Self.jsonEncoding { return payload.writeJSONMetadata() }
-            payload.field(PayloadField.metadata) { entry in
-                entry.field(MapEntryField.value) { $0.write(encoding) }
-                entry.field(MapEntryField.key) { $0.write(literal: "encoding") }
-            }
+        list.field(PayloadsField.payloads) { writeFields(to: &$0) }
+    }
+
+    /// As a `temporal.api.common.v1.Payload`.
+    package func writeFields(to payload: inout FieldWriter) {
+        payload.field(PayloadField.data) { $0.write(data) }
+        if encoding == Self.jsonEncoding { return payload.writeJSONMetadata() }
+        payload.field(PayloadField.metadata) { entry in
+            entry.field(MapEntryField.value) { $0.write(encoding) }
+            entry.field(MapEntryField.key) { $0.write(literal: "encoding") }
         }
+    }
+
+    /// From the fields of such a message.
+    package init(fields: NumberedFields) {
+        let entry = fields.parts(PayloadField.metadata).last { $0.text(MapEntryField.key) == "encoding" }
+        self.init(encoding: entry?.text(MapEntryField.value) ?? "", data: Array(fields.bytes(PayloadField.data)))
     }
 
     /// The first one; nil when there is none.

@@ -8,6 +8,10 @@ extension RunFormat {
     var waitsWithUnfitInput: Bool { isLevel11 }
     /// An update that does not fit its wait is rejected, so its id stays free. Before: it was accepted, and failed.
     var rejectsUnfitUpdates: Bool { isLevel11 }
+    /// Large values go to the store, and a reference needs one. Before: none did, and without a store a reference fitted no type.
+    var usesStores: Bool { isLevel11 }
+    /// Steps can emit values. Before: they could not.
+    var hasStreams: Bool { isLevel11 }
     /// A node with a codec refuses values that have not passed it. Before: it took them.
     var refusesUnencodedValues: Bool { isLevel11 }
 }

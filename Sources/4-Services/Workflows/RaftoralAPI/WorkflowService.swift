@@ -234,7 +234,9 @@ extension Execution {
             searchAttributes: describedAttributes, furtherArguments: furtherArguments,
             nextIdempotencyKey: function == nil ? "" : whole?.nextIdempotencyKey ?? "", isExported: isExported,
             namesCalls: whole?.namesCalls == true, openSteps: whole?.openCheckpoints ?? [],
-            isRepaired: whole?.isRepaired == true, followsContract: whole?.followsContract == true)
+            isRepaired: whole?.isRepaired == true, followsContract: whole?.followsContract == true,
+            eventCount: UInt64(clamping: isRunning ? lastingEventCount : state.eventCount),
+            resetRunUUID: state.resetRunID)
     }
 
     /// With the names of its cancelled steps that may have acted.

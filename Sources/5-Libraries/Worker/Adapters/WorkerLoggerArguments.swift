@@ -10,10 +10,13 @@ import RaftoralTelemetry
 /// Runs `body` with a worker in this process, which writes to a logger of swift-log.
 public func withWorker<Output>(
     _ configuration: WorkerConfiguration, workflows: any Workflow..., codec: (any PayloadCodec)? = nil,
+    store: (any PayloadStore)? = nil, middleware: [any StepMiddleware] = [],
     security: ClientSecurityFiles? = nil, logger: Logger = Logger(label: "raftoral"),
     body: (_ worker: WorkflowWorker) async throws -> Output
 ) async throws -> Output {
-    try await WorkflowWorker(configuration, security: security, logger: logger, codec: codec) {
+    try await WorkflowWorker(
+        configuration, security: security, logger: logger, codec: codec, store: store, middleware: middleware
+    ) {
         for workflow in workflows { workflow }
     }.serve(during: body)
 }
@@ -22,11 +25,13 @@ extension WorkflowWorker {
     /// A worker that writes to a logger of swift-log.
     public convenience init(
         _ configuration: WorkerConfiguration, security: ClientSecurityFiles? = nil,
-        logger: Logger = Logger(label: "raftoral"), codec: (any PayloadCodec)? = nil,
+        logger: Logger = Logger(label: "raftoral"), codec: (any PayloadCodec)? = nil, store: (any PayloadStore)? = nil,
+        middleware: [any StepMiddleware] = [],
         @WorkflowList workflows: () -> [any Workflow]
     ) throws {
         try self.init(
-            configuration, security: security, log: RaftoralLogger(logger), codec: codec, workflows: workflows)
+            configuration, security: security, log: RaftoralLogger(logger), codec: codec, store: store,
+            middleware: middleware, workflows: workflows)
     }
 
     /// A worker with a registry that writes to a logger of swift-log.

@@ -165,6 +165,10 @@ extension WorkflowSummary {
 }
 
 func payloadText(_ payload: Payload) -> String {
-    payload.encoding == Payload.jsonEncoding
-        ? String(decoding: payload.data, as: UTF8.self) : "\(payload.data.count) bytes of \(payload.encoding)"
+    switch payload.encoding {
+    case Payload.jsonEncoding: String(decoding: payload.data, as: UTF8.self)
+    // A replay of the description needs it.
+    case SDKName.referenceEncoding: "\(payload.encoding) \(String(decoding: payload.data, as: UTF8.self))"
+    default: "\(payload.data.count) bytes of \(payload.encoding)"
+    }
 }

@@ -20,13 +20,14 @@ extension NodeID {
     package var isQueue: Bool { !isNode && !isWorker }
     package var isWorker: Bool { rawValue >= Self.firstWorker }
 
-    /// The entry that has registered a worker. People see it as the worker's number.
+    /// The entry that has registered a worker.
     package var registration: LogIndex { LogIndex(rawValue & ~Self.firstWorker) }
     package var queuedCode: UInt64 { (rawValue & ~Self.firstQueue) >> 4 }
     package var queuedLossCount: UInt32 { UInt32(rawValue & 15) }
 
-    /// Names the owner for people.
+    /// The number of a node, or the key by which lists of workers show a worker.
+    package var ownerName: String { isNode ? "\(self)" : isWorker ? "swift-\(registration)" : "none" }
     package var ownerTitle: String {
-        isNode ? "node \(self)" : isWorker ? "worker \(registration)" : "the queue of its workers"
+        isNode ? "node \(self)" : isWorker ? "worker \(ownerName)" : "none (in the queue of its workers)"
     }
 }

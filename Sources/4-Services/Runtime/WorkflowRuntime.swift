@@ -84,6 +84,8 @@ public final class WorkflowRuntime {
     package var isFrozen: (RunID) -> Bool = { _ in false }
     /// A lost cluster may have made the single attempts of the run, and no operator has released them yet.
     package var awaitsRelease: (RunID) -> Bool = { _ in false }
+    /// Workers may have the code of a run in one namespace, and not in another.
+    package var namespaceOfRun: (RunID) -> UInt32 = { _ in 0 }
     /// A run that has stopped this node is not executed again.
     package var isBarred: (WorkflowRun) -> Bool = { _ in false }
     /// Set: the code is only checked against what is recorded. Hears of each rest of an execution.
@@ -199,7 +201,7 @@ public final class WorkflowRuntime {
     /// Registers more workflows; runs that waited for them start.
     public func register(_ change: (inout WorkflowRegistry) -> Void) {
         change(&registry)
-        let waiting = unregistered.runs { _, _ in true } + declined.ordered()
+        let waiting = unregistered.runs { _, _, _ in true } + declined.ordered()
         unregistered = UnregisteredRuns()
         declined.removeAll()
         for id in waiting {
@@ -317,7 +319,7 @@ public final class WorkflowRuntime {
                 continue
             }
             guard let definition = registry.definition(type: run.type, version: run.version) else {
-                unregistered.insert(run)
+                unregistered.insert(run, in: namespaceOfRun(id))
                 let isUnexecuted = !mayHaveExecuted(run) && run.records.isEmpty && run.openSteps.isEmpty
                 if let reason = waitingReason(of: id) { leave(run, because: reason, isUnexecuted: isUnexecuted) }
                 continue

@@ -27,6 +27,7 @@ package final class Workflows: GroupService {
     package var foreignBusyQueues: [PolledQueue] = []
     private var timeGaps = TimeGaps()
     let ownership: RunOwnership
+    private let workers: WorkerKeeper
     let deadlines: RunDeadlines
     private var jobs: [any GroupService]
     private var effectJobs: [any EffectJob] = []
@@ -42,10 +43,12 @@ package final class Workflows: GroupService {
         runs = Runs(group, machine)
         dispatcher = TaskDispatcher(group, machine)
         ownership = RunOwnership(group, machine, registry: registry)
+        workers = WorkerKeeper(group, machine, ownership.moves)
         deadlines = RunDeadlines(group, machine, runs, dispatcher)
         zones = ZoneLoader(group, machine)
         jobs = [SettingsReconciler(group, machine), zones]
         add(StrayDropper(group, machine))
+        add(workers)
         runs.loader.release = { [weak runtime = ownership.runtime] in runtime?.release($0) ?? true }
         machine.onFetch = { [weak loader = runs.loader, clock = node.clock] names, completion in
             loader?.fetch(names) { failure in
@@ -85,6 +88,7 @@ package final class Workflows: GroupService {
             return PublicCall.checks[checked].map { check in { check.refusal(of: $0) } }
         }
         WorkflowService(workflows: self).register(on: router)
+        OwnerService(workflows: self, keeper: workers).register(on: router)
         VariableService(workflows: self).register(on: router)
         TemporalService(workflows: self).register(on: router)
     }
@@ -243,7 +247,10 @@ package final class Workflows: GroupService {
             ])
     }
 
-    package func didTurn() { runs.loader.didTurn() }
+    package func didTurn() {
+        workers.didTurn()
+        runs.loader.didTurn()
+    }
 
     package func didInstallSnapshot() {
         dispatcher.takeHandOuts()
@@ -269,7 +276,10 @@ package final class Workflows: GroupService {
     /// Without a leader, no result could be recorded.
     package func finishWork() -> Bool { ownership.runtime.finishSteps() || group.leader == .none }
 
-    package func endLongPolls() { runs.waiters.endLongPolls() }
+    package func endLongPolls() {
+        runs.waiters.endLongPolls()
+        workers.endLongPolls()
+    }
 
     package func drain() {
         endLongPolls()

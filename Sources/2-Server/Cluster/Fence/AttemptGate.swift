@@ -14,8 +14,11 @@ package final class AttemptGate: Sendable {
 
     func open(until time: Nanoseconds) { end.store(time, ordering: .relaxed) }
 
+    /// By the clock that counts suspends.
+    package var openUntil: Nanoseconds { end.load(ordering: .relaxed) }
+
     package var isOpen: Bool {
-        let end = end.load(ordering: .relaxed)
+        let end = openUntil
         return end == .max || clock.continuousNow < end
     }
 

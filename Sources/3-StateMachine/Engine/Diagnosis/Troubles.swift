@@ -99,7 +99,8 @@ package struct TroublePart: RunPart {
             if trouble.isTimeout {
                 return Wait(
                     kind: .stepOverdue, queue: queue, failingActivity: trouble.step,
-                    cause: run.state.function.map { "\($0.owner)" } ?? "", sinceMilliseconds: trouble.sinceMilliseconds,
+                    cause: run.state.function.map { $0.owner.ownerName } ?? "",
+                    sinceMilliseconds: trouble.sinceMilliseconds,
                     name: trouble.step, attempt: trouble.count)
             }
         }

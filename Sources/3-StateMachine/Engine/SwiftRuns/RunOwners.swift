@@ -46,6 +46,8 @@ struct RunOwners {
     /// In order.
     var nodes: [NodeID] { byNode.keys.ordered() }
 
+    var queuedCount: Int { byNode.reduce(0) { $0 + ($1.key.isQueue ? $1.value.reduce(0) { $0 + $1.runs.count } : 0) } }
+
     mutating func insert(_ run: LogIndex, of owner: RunOwner) {
         if let place = place(owner) {
             byNode[owner.node]?[place].runs.insert(run)
@@ -98,6 +100,9 @@ struct RunOwners {
 extension ExecutionMachine {
     /// The nodes, queues and workers that have runs of functions, in order.
     public var functionOwners: [NodeID] { owners.nodes }
+
+    /// The runs that wait for a worker.
+    package var queuedFunctionCount: Int { owners.queuedCount }
 
     /// Nil also when the run is only in the store.
     public func function(_ id: RunID) -> WorkflowRun? {

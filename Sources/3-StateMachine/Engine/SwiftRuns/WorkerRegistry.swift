@@ -43,6 +43,8 @@ package struct WorkerRegistry {
         versions(of: type, in: namespace).first { $0.version == version }?.number
     }
 
+    package func knows(_ code: UInt64) -> Bool { state.codes.contains { $0.number == code } }
+
     /// Whether a worker that has not ended has the code.
     package func isServed(_ code: UInt64) -> Bool { state.workers.contains { !$0.hasEnded && $0.has(code) } }
 
@@ -64,7 +66,7 @@ package struct WorkerRegistry {
         let namespace = worker.namespace
         let ownCount = state.workers.count { $0.namespace == namespace }
         guard ownCount < Self.swiftWorkerCountPerNamespaceMax, state.workers.count < Self.swiftWorkerCountMax else {
-            throw .precondition(
+            throw .exhausted(
                 "the namespace has \(ownCount) Swift workers, and its group \(state.workers.count); at most "
                     + "\(Self.swiftWorkerCountPerNamespaceMax) and \(Self.swiftWorkerCountMax) are allowed: stop some")
         }
@@ -73,7 +75,7 @@ package struct WorkerRegistry {
         next.state.workers.append(worker)
         if next.hasTooManyCodes(in: namespace) { next.forgetUnusedCodes(in: namespace) }
         guard !next.hasTooManyCodes(in: namespace) else {
-            throw .precondition(
+            throw .exhausted(
                 "the Swift workers of the namespace would have \(next.codes(in: namespace).count) versions of workflows, "
                     + "and those of its group \(next.state.codes.count); at most \(Self.workerCodeCountPerNamespaceMax) "
                     + "and \(Self.workerCodeCountMax) are allowed: register fewer")

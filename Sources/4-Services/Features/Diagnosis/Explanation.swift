@@ -153,10 +153,12 @@ struct Explanation {
         case .workflowTaskFails:
             switch group.cause {
             case Wait.nonDeterminism: return "\(type) no longer replays\(failure(Wait.nonDeterminism))"
-            case Wait.stoppedNode, Wait.ambiguousCall, Wait.unstorableValue, Wait.endlessLoop, Wait.refusedCall,
+            case Wait.stoppedNode, Wait.stoppedWorkers, Wait.ambiguousCall, Wait.unstorableValue, Wait.endlessLoop,
+                Wait.refusedCall,
                 Wait.unknownFunction, Wait.unknownMethod, Wait.unfitInput, Wait.unfitSignal, Wait.unfitState,
                 Wait.fullHistory:
                 return "\(type) has stalled\(failure())"
+            case Wait.lostWorkers: return "\(type) waits for a worker that executes it alone\(failure())"
             case Wait.olderSDK:
                 return "A newer SDK has begun \(type), and the free workers of \(queue) have an older one."
             case Wait.unknownType: return "Unknown workflow type \(type)\(failure())"
@@ -172,7 +174,7 @@ struct Explanation {
         case .stepInDoubt:
             return "Step \(name) is paused, and its single attempt may have acted\(failure(group.cause))"
         case .stepOverdue:
-            let host = group.cause.isEmpty ? "" : " on \(isSwift ? "node" : "worker") \(group.cause.inQuotes)"
+            let host = group.cause.isEmpty ? "" : " on \(isOnNode ? "node" : "worker") \(group.cause.inQuotes)"
             return "Step \(name) has timed out, but its body still runs\(host). Its retry or compensation waits for it."
         case .activityFails:
             if group.cause == Wait.notBegun { return "Workers cannot begin step \(name)\(failure())" }
@@ -265,7 +267,7 @@ struct Explanation {
             return "Find out whether each has acted. If so, complete it with its result. If not, retry it or fail it."
                 + Self.codecAdvice
         case .stepOverdue:
-            return "If the body hangs, \(isSwift ? "restart that node" : "end that worker's process"). "
+            return "If the body hangs, \(isOnNode ? "restart that node" : "end that worker's process"). "
                 + "The attempt then ends with its lease. Give the body's calls timeouts of their own."
         case .activityFails where group.cause == Wait.notBegun:
             return "Deploy the code that these runs need, or roll back. No attempt is used up meanwhile."
@@ -333,6 +335,9 @@ struct Explanation {
         }
     }
 
+    /// Of an overdue step, whose cause names the owner.
+    private var isOnNode: Bool { isSwift && group.cause.allSatisfy(\.isNumber) }
+
     /// The type of the failure that our SDKs report for a step's result that the code cannot read.
     private static let unfitResult = "UnfitResult"
     /// The error of our SDKs for a call to the cluster, or to the store of large values.
@@ -346,7 +351,7 @@ struct Explanation {
                 : "Deploy the code that last advanced these runs, and guard the change with a patch. To keep the new code, 'raftoral workflow repair ID --dry-run' says whether a repair is safe."
         case Wait.unknownType:
             isSwift
-                ? "Start a node that registers the workflow."
+                ? "Start a node that registers the workflow, or a worker of the namespace that does."
                 : "Register the type with the workers of \(queue). If the name is a mistake, terminate these workflows."
         case Wait.unknownFunction:
             "Deploy workers that have this function. If it was removed on purpose, cancel these runs. "
@@ -363,6 +368,10 @@ struct Explanation {
                 + "says when you can reset the workflow to before the step."
         case Wait.stoppedNode:
             "Find the cause in that node's output. Deploy a fix and use 'raftoral workflow resume ID', or terminate the workflow."
+        case Wait.stoppedWorkers:
+            "Find the cause in that worker's output. Deploy a fix and use 'raftoral workflow resume ID', or terminate the workflow."
+        case Wait.lostWorkers:
+            "Start a worker that has the workflow, unless one runs. If that worker vanishes, too, the run stalls."
         case Wait.refusedCall:
             "Deploy a fix, or use 'raftoral workflow resume ID' if the cause has passed. To undo its work instead, cancel the workflow."
         case Wait.fullHistory:
@@ -371,7 +380,7 @@ struct Explanation {
             "Deploy the previous code, if that worked. Otherwise deploy code in which the calls that have run keep their names, "
                 + "and the others get another name and ids."
         case Wait.olderSDK: "Start workers with the newer package raftoral. No attempt is used up meanwhile."
-        case Wait.codec: "Give all nodes the codec and its keys, and restart them."
+        case Wait.codec: "Give all nodes and workers the codec and its keys, and restart them."
         case Self.failedCall: "Do what the error says. The workflows then continue automatically."
         default: "Fix the code and deploy it. The workflows then continue automatically."
         }

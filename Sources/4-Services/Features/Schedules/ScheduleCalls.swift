@@ -146,7 +146,7 @@ struct ScheduleCalls {
         let problem =
             policies.overlapPolicy.problem ?? Validation.cappedPayload(memo?.encoded().count ?? 0, limits, "Memo")
             ?? (state.remainingActions < 0 ? "remaining_actions is negative: give 0 or more" : nil)
-        guard call.accept(unless: problem ?? prepare(&definition, policies, limits)) else { return }
+        guard call.accept(unless: problem ?? prepare(&definition, policies, limits, in: namespace)) else { return }
         if policies.overlapPolicy == .unspecified { policies.overlapPolicy = .skip }
         if policies.catchupWindow.milliseconds < Self.catchUpSecondsMin * 1_000 {
             let isSet = policies.catchupWindow.milliseconds > 0
@@ -160,7 +160,8 @@ struct ScheduleCalls {
 
     /// Returns what is wrong with the action.
     func prepare(
-        _ definition: inout ScheduleDefinition, _ policies: Temporal.SchedulePolicies, _ limits: RunLimits
+        _ definition: inout ScheduleDefinition, _ policies: Temporal.SchedulePolicies, _ limits: RunLimits,
+        in namespace: String
     ) -> String? {
         let action = definition.action
         guard action.cronSchedule.isEmpty else { return "The action has a CronSchedule: put the times into the spec." }
@@ -177,7 +178,7 @@ struct ScheduleCalls {
         definition.action.retryPolicy = start.retryPolicy
         guard action.taskQueue?.name == Execution.functionQueue else { return nil }
         let type = action.workflowType.name
-        guard let version = workflows.hosts.highestVersion(of: type) else {
+        guard let version = workflows.hosts.highestVersion(of: type, in: namespace) else {
             return "node \(workflows.node.id) has no Swift workflow '\(type)': check the name, or register it"
         }
         definition.functionVersion = version

@@ -65,7 +65,7 @@ extension Workflows {
         var command = ExecutionCommand.AdvanceSchedule(
             scheduleID: schedule.id, workflowID: target, runID: node.makeRunID())
         if definition.functionVersion > 0 {
-            let first = firstState(ofSwift: definition.action.workflowType.name)
+            let first = firstState(ofSwift: definition.action.workflowType.name, in: namespace.name)
             command.functionVersion = first.version
             (command.owner, command.ownerIncarnation) = (first.owner, first.ownerIncarnation)
         }

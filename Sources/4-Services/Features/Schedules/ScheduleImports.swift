@@ -21,7 +21,7 @@ extension ScheduleCalls {
             "TemporalScheduledById": request.scheduleID, "ExecutionStatus": "Running",
         ]
         let limits = workflows.engine.namespaces.limits(of: request.namespaceName)
-        var problem = prepare(&definition, schedule.policies ?? .init(), limits)
+        var problem = prepare(&definition, schedule.policies ?? .init(), limits, in: request.namespaceName)
         do throws(SpecProblem) { _ = try schedule.spec?.canonical() } catch { problem = error.message }
         let isSelected = filter.surelyHolds(for: known)
         call.respond(CheckScheduleResponse(isSelected: isSelected, problem: problem ?? ""))

@@ -2,9 +2,10 @@ import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
+import RaftoralModel
 import RaftoralRuntime
 
-/// Which members can execute a Swift workflow. It keeps this node's entry in the group's catalog up to date.
+/// Which members and workers can execute a Swift workflow. It keeps this node's entry in the group's catalog up to date.
 package final class CodeHosts {
     private let group: any Group
     private let machine: EngineMachine
@@ -24,6 +25,7 @@ package final class CodeHosts {
     }
 
     private var catalog: CodeCatalog { machine.engine.catalog }
+    private var workers: WorkerRegistry { machine.engine.workers }
 
     /// Whether the other members know what this node has.
     var isAnnounced: Bool { catalog.has(announcement) }
@@ -48,18 +50,34 @@ package final class CodeHosts {
         }
     }
 
-    /// That of this node, or else of a member, or else of any node that the group has had.
-    package func highestVersion(of type: String) -> UInt32? {
-        if let own = registry.highestVersion(of: type) { return own }
-        let (known, members) = (catalog.versions(of: type), group.members)
-        return (known.last { $0.hosts.contains(where: members.contains) } ?? known.last)?.version
+    /// Whether a worker of the namespace has the code, and has not ended.
+    func workersHave(_ type: String, version: UInt32, in namespace: Namespace.Number) -> Bool {
+        workers.code(of: type, version: version, in: namespace).map(workers.isServed) == true
     }
 
-    /// Who owns a run that this node starts. Nil: no member has ever had the code.
-    package func firstOwner(of type: String, version: UInt32) -> RunOwner? {
+    /// That of this node, or else of a member or a worker, or else of any that the group has had.
+    package func highestVersion(of type: String, in name: String) -> UInt32? {
+        if let own = registry.highestVersion(of: type) { return own }
+        let (ofNodes, members) = (catalog.versions(of: type), group.members)
+        let ofWorkers = number(of: name).map { workers.versions(of: type, in: $0) } ?? []
+        let present = [
+            ofNodes.last { $0.hosts.contains(where: members.contains) }?.version,
+            ofWorkers.last { workers.isServed($0.number) }?.version,
+        ]
+        return present.compactMap { $0 }.max()
+            ?? [ofNodes.last?.version, ofWorkers.last?.version].compactMap { $0 }.max()
+    }
+
+    /// Who owns a run that this node starts. Nil: no member and no worker of the namespace has ever had the code.
+    package func firstOwner(of type: String, version: UInt32, in name: String) -> RunOwner? {
         let own = RunOwner(node: group.node.id, incarnation: group.node.incarnation)
         if registry.contains(type, version: version) { return own }
-        guard catalog.hosts(of: type, version: version) != nil else { return nil }
+        let (queue, code) = (
+            RunOwner(node: .anyWorker, incarnation: 0),
+            number(of: name).flatMap { workers.code(of: type, version: version, in: $0) }
+        )
+        if let code, workers.isServed(code) { return queue }
+        guard catalog.hosts(of: type, version: version) != nil else { return code == nil ? nil : queue }
         let hosts = members(with: type, version: version)
         startCount &+= 1
         // The other node claims the run for its present incarnation itself.
@@ -67,8 +85,11 @@ package final class CodeHosts {
     }
 
     /// For the refusal of an unknown type.
-    var knownTypes: String {
-        Set(registry.types + catalog.all.map(\.type)).subtracting(WorkflowRegistry.builtInTypes).ordered().joined(
-            separator: ", ")
+    func knownTypes(in name: String) -> String {
+        let ofWorkers = number(of: name).map { workers.codes(in: $0).map(\.type) } ?? []
+        return Set(registry.types + catalog.all.map(\.type) + ofWorkers).subtracting(WorkflowRegistry.builtInTypes)
+            .ordered().joined(separator: ", ")
     }
+
+    private func number(of name: String) -> Namespace.Number? { machine.engine.namespaces[name]?.number }
 }

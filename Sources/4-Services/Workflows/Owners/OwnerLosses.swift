@@ -20,7 +20,7 @@ struct OwnerLosses {
         switch effect {
         case .ownerChanged(let run, let former, let incarnation):
             // A node that claims its own run for its present life has not lost it to another.
-            guard let moved = runs?.run(run), moved.owner != former else { return }
+            guard former.isNode, let moved = runs?.run(run), moved.owner != former else { return }
             // Nor has one that never executed it.
             guard incarnation != 0, hosts?.has(moved.type, version: moved.version, on: former) != false else { return }
             byRun[run, default: Losses()].count += 1

@@ -8,21 +8,20 @@ import RaftoralRuntime
 /// Decides which node executes each Swift run, and executes those of this node.
 ///
 /// It compares states and does not follow events: a run whose owner is gone gets another one, and a run that this node owns from an
-/// earlier incarnation is claimed for this one. A node passes on the runs whose code it lacks. While no node with that code is up,
-/// the leader keeps them.
+/// earlier incarnation is claimed for this one. A node passes on the runs whose code it lacks. While no node or worker with that code
+/// is up, the leader keeps them. `WorkerKeeper` has the runs of workers.
 final class RunOwnership {
     /// A start applies its log once more. An earlier incarnation has logged the failures that are older than this.
     static let recentFailureMilliseconds: Int64 = 60_000
 
     let runtime: WorkflowRuntime
     let hosts: CodeHosts
+    let moves: RunMoves
     private let quarantine: RunQuarantine
     private let group: any Group
     private let node: NodeContext
     private let machine: EngineMachine
     private var losses = OwnerLosses()
-    /// Runs for which this node has proposed another owner.
-    private var claimsInFlight: Set<RunID> = []
     /// No earlier incarnation of this node has applied a later entry. Nil: not known yet.
     private var lastIndexOfEarlierIncarnations: LogIndex?
     private var isReadingLastIndex = false
@@ -31,6 +30,7 @@ final class RunOwnership {
         let (node, environment) = (group.node, group.node.environment)
         (self.group, self.node, self.machine) = (group, node, machine)
         hosts = CodeHosts(group, machine, registry: registry)
+        moves = RunMoves(group, machine, hosts)
         quarantine = RunQuarantine(group, machine, files: registry.fatalRuns)
         runtime = WorkflowRuntime(
             node: node.id, incarnation: node.incarnation, runs: machine, registry: registry,
@@ -49,6 +49,7 @@ final class RunOwnership {
         }
         runtime.encodesFailures = { machine.engine.rules.encodesSwiftFailures }
         runtime.awaitsRelease = { machine.engine.awaitsRelease($0.index) }
+        runtime.namespaceOfRun = { machine.engine.run($0.index)?.state.namespace ?? 0 }
         runtime.isBarred = quarantine.bars
         quarantine.onRelease = { [weak runtime] in runtime?.resumePassedOver() }
         runtime.onMessage = log("a run does not advance")
@@ -87,7 +88,10 @@ final class RunOwnership {
             if case .execute(let id) = effect { claimAtOnce(id) }
             switch effect {
             case .ended(let run): logFailure(of: run)
-            case .ownerChanged: node.reconcileSoon()
+            case .ownerChanged(let id, let former, _):
+                // Runs move between a queue and its live workers all the time.
+                let worker = former.isQueue ? machine.run(id)?.owner ?? former : former
+                if machine.engine.workers[worker]?.hasEnded != false { node.reconcileSoon() }
             case .completed(let id, _), .cancelRequested(let id), .changed(let id):
                 // A parked run may belong to an earlier incarnation, or to a node of the group that it has left.
                 if let run = machine.run(id),
@@ -130,12 +134,8 @@ final class RunOwnership {
 
     // MARK: - Owners
 
-    private var mayPropose: Bool {
-        node.phase == .running && group.leader != .none && group.takesCommands && !machine.engine.awaitsCommit
-    }
-
     func reconcile(now: Nanoseconds) {
-        guard mayPropose else { return }
+        guard moves.mayPropose else { return }
         readLastIndexOfEarlierIncarnations()
         if !group.isRemoved {
             hosts.announce()
@@ -159,66 +159,38 @@ final class RunOwnership {
 
     /// The new epoch makes the engine refuse whatever an earlier incarnation still has in flight.
     private func claimOwnRuns() {
-        guard claimsInFlight.count < limits.claimBatchCountMax else { return }
+        guard moves.hasRoom else { return }
         let unclaimed = machine.engine.functions(ownedBy: node.id, limit: limits.claimBatchCountMax) {
             $0 != node.incarnation
         }
-        withRuns(unclaimed, of: node.id) { [self] run in
+        moves.withRuns(unclaimed, of: node.id) { [self] run in
             guard run.ownerIncarnation != node.incarnation else { return }
             // Incarnation 0: the run comes from another node.
             if run.ownerIncarnation != 0, let index = lastIndexOfEarlierIncarnations {
                 runtime.willClaim(run.id, executedThrough: index)
             }
-            changeOwner(of: run, to: node.id)
+            moves.changeOwner(of: run, to: node.id)
         }
     }
 
     /// A node without the code has started the run for this one.
     private func claimAtOnce(_ id: RunID) {
         guard let run = machine.run(id), run.ownerIncarnation == 0, run.owner == node.id, run.epoch == 1,
-            run.status == .running, node.incarnation == 1 || lastIndexOfEarlierIncarnations != nil, mayPropose,
-            !claimsInFlight.contains(id), claimsInFlight.count < limits.claimBatchCountMax
+            run.status == .running, node.incarnation == 1 || lastIndexOfEarlierIncarnations != nil, moves.mayPropose,
+            !moves.contains(id), moves.hasRoom
         else { return }
-        changeOwner(of: run, to: node.id)
+        moves.changeOwner(of: run, to: node.id)
     }
 
     private func passOnUnregisteredRuns() {
         // Until the others know what this node lacks, they might pass the runs back.
-        guard claimsInFlight.count < limits.claimBatchCountMax, hosts.isAnnounced else { return }
+        guard moves.hasRoom, hosts.isAnnounced || group.members.count == 1 else { return }
         let runs = runtime.unregistered.runs(limit: limits.claimBatchCountMax) {
-            !hosts.members(with: $0, version: $1).isEmpty
+            !hosts.members(with: $0, version: $1).isEmpty || hosts.workersHave($0, version: $1, in: $2)
         }
-        withRuns(runs, of: node.id) { [self] run in
-            guard runtime.unregistered.contains(run.id), let host = host(for: run) else { return }
-            changeOwner(of: run, to: host, isUnexecuted: true)
-        }
-    }
-
-    private func host(for run: WorkflowRun) -> NodeID? {
-        let members = hosts.members(with: run.type, version: run.version)
-        return members.isEmpty ? nil : members[Int(run.id.index.rawValue % UInt64(members.count))]
-    }
-
-    /// Gives `body` those of the runs that the owner still has, at once or when they have been fetched.
-    private func withRuns(_ ids: [RunID], of owner: NodeID, _ body: @escaping (WorkflowRun) -> Void) {
-        func visit(_ ids: [RunID]) {
-            for id in ids where !claimsInFlight.contains(id) && !machine.needsFetch(id) {
-                guard let run = machine.run(id) else {
-                    machine.engine.dropOwner(of: id, owner)
-                    // After a split, many such runs may stand before those that need an owner.
-                    if machine.engine.split != nil { node.reconcileSoon() }
-                    continue
-                }
-                if run.owner == owner, run.status == .running { body(run) }
-            }
-        }
-        visit(ids)
-        let missing = ids.filter { machine.needsFetch($0) && !claimsInFlight.contains($0) }
-        guard !missing.isEmpty else { return }
-        claimsInFlight.formUnion(missing)
-        machine.fetch(missing) { [self] in
-            claimsInFlight.subtract(missing)
-            if node.phase == .running { visit(missing) }
+        moves.withRuns(runs, of: node.id) { [self] run in
+            guard runtime.unregistered.contains(run.id), let host = moves.host(for: run) else { return }
+            moves.changeOwner(of: run, to: host, isUnexecuted: true)
         }
     }
 
@@ -229,21 +201,24 @@ final class RunOwnership {
         let hasHeardAll = now >= group.leadingSince + timeout
         let able = group.members.filter { group.failureTime(of: $0) < timeout }
         guard !able.isEmpty else { return }
-        for owner in machine.engine.functionOwners where !able.contains(owner) && (hasHeardAll || isStranger(owner)) {
-            guard claimsInFlight.count < limits.claimBatchCountMax else { return }
+        for owner in machine.engine.functionOwners
+        where owner.isNode && !able.contains(owner) && (hasHeardAll || isStranger(owner)) {
+            guard moves.hasRoom else { return }
             let failure = group.failureTime(of: owner)
-            withRuns(
+            moves.withRuns(
                 machine.engine.functions(ownedBy: owner, limit: limits.claimBatchCountMax + losses.count), of: owner
             ) { [self] run in
                 if isStranger(owner) || mayLose(run, after: failure) {
-                    changeOwner(of: run, to: host(for: run) ?? node.id)
+                    moves.changeOwner(of: run, to: moves.host(for: run) ?? node.id)
                 }
             }
         }
     }
 
     /// The runs that a split has brought belong to nodes of the old group. These are alive, but will never execute them.
-    private func isStranger(_ owner: NodeID) -> Bool { machine.engine.split != nil && !group.members.contains(owner) }
+    private func isStranger(_ owner: NodeID) -> Bool {
+        machine.engine.split != nil && owner.isNode && !group.members.contains(owner)
+    }
 
     /// A run that has lost owners in its present step is moved late: its step may be what blocks or ends them, and would
     /// take down the next one, too. Meanwhile the owner may come back.
@@ -261,20 +236,5 @@ final class RunOwnership {
                 ])
         }
         return false
-    }
-
-    private func changeOwner(of run: WorkflowRun, to owner: NodeID, isUnexecuted: Bool = false) {
-        let hasNotBegun = machine.engine.run(run.id.index)?.trouble.current?.failureType == RunTrouble.notBegun
-        // Another node claims the run for its present incarnation itself.
-        let change = Command.OwnerChange(
-            run: run.id, oldOwner: run.owner, newOwner: owner,
-            newOwnerIncarnation: owner == node.id ? node.incarnation : 0,
-            reason: .nodeFailure, epoch: run.epoch, isUnexecuted: isUnexecuted || hasNotBegun)
-        claimsInFlight.insert(run.id)
-        node.log(
-            run.epoch == 1 && run.ownerIncarnation == 0 ? .debug : .info, "changing owner", of: run,
-            ["from": "\(run.owner)", "to": "\(owner)", "reason": "\(change.reason)"])
-        // Whatever the answer, the next pass sees the state.
-        group.propose(.ownerChange(change)) { [self] _ in claimsInFlight.remove(change.run) }
     }
 }

@@ -66,8 +66,8 @@ package struct WorkflowService: NamespaceService {
     private func start(_ call: any ServiceCall, _ request: StartWorkflowRequest, isCurrent: Bool) {
         guard !request.type.isEmpty else { return call.fail(.invalidArgument, "workflow_type is empty") }
         let hosts = workflows.hosts
-        let version = request.version == 0 ? hosts.highestVersion(of: request.type) : request.version
-        guard let version, let owner = hosts.firstOwner(of: request.type, version: version) else {
+        let version = request.version == 0 ? hosts.highestVersion(of: request.type, in: namespace) : request.version
+        guard let version, let owner = hosts.firstOwner(of: request.type, version: version, in: namespace) else {
             // This node may not have heard of the member that has it yet.
             if !isCurrent, workflows.group.leader != .none, workflows.group.members.count > 1 {
                 return workflows.read(for: call) { _ in self.start(call, request, isCurrent: true) }
@@ -75,7 +75,7 @@ package struct WorkflowService: NamespaceService {
             let asked = request.version == 0 ? "" : " version \(request.version)"
             let message =
                 "workflow type '\(request.type)'\(asked) is not registered on node \(node.id); it has: "
-                + hosts.knownTypes
+                + hosts.knownTypes(in: namespace)
             return call.fail(GRPCStatus(.notFound, message), details: .reason(.unknownType))
         }
         if let options = request.options, !accept(options, call) { return }

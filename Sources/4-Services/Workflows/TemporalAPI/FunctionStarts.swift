@@ -22,7 +22,8 @@ extension TemporalService {
         let function = function(type, version: asked, call)
         guard function.version > 0 else {
             let named = "'\(type)'" + (asked.map { " version \($0)" } ?? "")
-            let message = "node \(node.id) has no Swift workflow \(named); it has: \(workflows.hosts.knownTypes)"
+            let message =
+                "node \(node.id) has no Swift workflow \(named); it has: \(workflows.hosts.knownTypes(in: namespace))"
             call.fail(GRPCStatus(.invalidArgument, message), details: .reason(.unknownType))
             return nil
         }
@@ -46,19 +47,20 @@ extension TemporalService {
     }
 
     private func function(_ type: String, version: UInt32? = nil, _ call: any ServiceCall) -> FunctionState {
-        var state = workflows.firstState(ofSwift: type, version: version)
+        var state = workflows.firstState(ofSwift: type, version: version, in: namespace)
         state.trace = call.trace?.description ?? ""
         return state
     }
 }
 
 extension Workflows {
-    /// Of a new run in that version, or else in the newest one. Version 0: no member has had the workflow.
-    package func firstState(ofSwift type: String, version asked: UInt32? = nil) -> FunctionState {
-        var version = asked ?? hosts.highestVersion(of: type) ?? 0
-        if asked != nil, hosts.firstOwner(of: type, version: version) == nil { version = 0 }
+    /// Of a new run in that version, or else in the newest one. Version 0: no member or worker has had the workflow.
+    package func firstState(ofSwift type: String, version asked: UInt32? = nil, in namespace: String) -> FunctionState {
+        var version = asked ?? hosts.highestVersion(of: type, in: namespace) ?? 0
+        if asked != nil, hosts.firstOwner(of: type, version: version, in: namespace) == nil { version = 0 }
         let owner =
-            hosts.firstOwner(of: type, version: version) ?? RunOwner(node: node.id, incarnation: node.incarnation)
+            hosts.firstOwner(of: type, version: version, in: namespace)
+            ?? RunOwner(node: node.id, incarnation: node.incarnation)
         return FunctionState(version: version, owner: owner.node, ownerIncarnation: owner.incarnation, epoch: 1)
     }
 }

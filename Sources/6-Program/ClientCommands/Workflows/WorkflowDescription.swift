@@ -2,6 +2,7 @@ import RaftoralArguments
 import RaftoralBase
 import RaftoralEngine
 import RaftoralMessages
+import RaftoralModel
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
@@ -74,7 +75,7 @@ extension WorkflowCommands {
             let name = title.isOrdinary ? "\(summary.workflowID), run" : "run"
             Console.show("\(name) \(summary.names): \(summary.title)")
             let queue = summary.taskQueue.isEmpty ? "" : ", task queue \(summary.taskQueue)"
-            let place = summary.isSwift ? ", owner node \(summary.ownerNodeID), epoch \(summary.epoch)" : queue
+            let place = summary.isSwift ? ", owner \(summary.ownerNodeID.ownerTitle), epoch \(summary.epoch)" : queue
             Console.show("status \(waits.status(of: summary))\(place)")
             if answer.isExported { Console.show("in cold storage") }
             if !summary.stalled.isEmpty { Console.show("stalled: \(summary.stalled)") }

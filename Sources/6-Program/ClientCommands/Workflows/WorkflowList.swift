@@ -1,6 +1,7 @@
 import RaftoralArguments
 import RaftoralBase
 import RaftoralMessages
+import RaftoralModel
 
 extension WorkflowCommands {
     struct List: ClientCommand {
@@ -48,7 +49,7 @@ extension WorkflowCommands {
                     }
                     return [
                         run.workflowID, "\(run.names)", run.title, waits.status(of: run),
-                        run.isSwift ? "\(run.ownerNodeID)" : run.taskQueue,
+                        run.isSwift ? run.ownerNodeID.ownerName : run.taskQueue,
                         "\(run.checkpointCount)", age(run.startedMilliseconds, waits.nowMilliseconds),
                         waits[run].map(waits.text) ?? failure ?? "",
                     ]

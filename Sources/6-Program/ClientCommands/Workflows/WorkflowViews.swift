@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralMessages
+import RaftoralModel
 
 // What the workflow commands print as JSON. Values of workflows stand there twice: as text, and with the suffix JSON as they are.
 
@@ -38,6 +39,8 @@ struct SummaryView: Encodable {
     var version: UInt32
     var status: String
     var ownerNodeID: UInt64
+    /// The key of the Swift worker that owns the run.
+    var ownerWorker: String?
     var epoch: UInt64
     var startedMilliseconds: Int64
     var endedMilliseconds: Int64
@@ -57,7 +60,8 @@ struct SummaryView: Encodable {
         title = summary.runTitle.isEmpty ? nil : summary.runTitle
         version = summary.version
         status = "\(summary.status)"
-        ownerNodeID = summary.ownerNodeID.rawValue
+        ownerNodeID = summary.ownerNodeID.isNode ? summary.ownerNodeID.rawValue : 0
+        ownerWorker = summary.ownerNodeID.isWorker ? summary.ownerNodeID.ownerName : nil
         epoch = summary.epoch.rawValue
         startedMilliseconds = summary.startedMilliseconds
         endedMilliseconds = summary.endedMilliseconds

@@ -35,8 +35,9 @@ struct MessageCalls {
         }
     }
 
-    /// A Swift run needs an owner in its own group.
+    /// A Swift run needs an owner in its own group. One that was meant for workers waits for those of this group.
     private func owned(_ remote: RemoteMessage) -> RemoteMessage {
+        guard remote.message.function?.owner.isNode != false else { return remote }
         var owned = remote
         owned.message.function?.owner = workflows.node.id
         owned.message.function?.ownerIncarnation = workflows.node.incarnation

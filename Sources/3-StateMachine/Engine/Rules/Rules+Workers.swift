@@ -1,0 +1,4 @@
+extension Rules {
+    /// Swift workers own runs. Before: only nodes did.
+    package var hasSwiftWorkers: Bool { isLevel11 }
+}

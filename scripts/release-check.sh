@@ -65,6 +65,7 @@ models() { scripts/deps.sh spin gcc && scripts/check-models.sh; }
 kills() { make stress NAME=crash; }
 churn() { make stress NAME=churn; }
 objects() { make stress NAME=objects && make bench NAME=objects SDK=0.6.0; }
+workers() { make stress NAME=swift-workers && pytest --full -n 2 Tests/Python/functions/test_object_*.py -k swift; }
 cold() { pytest --full -s Tests/Python/backups/test_cold_storage.py -k away; }
 equal() {
     make simulate COUNT="${COUNT:-1000}" EQUAL=1 && pytest --full Tests/Python/membership/test_equal_nodes.py
@@ -211,7 +212,7 @@ variants() { PYTEST_ADDOPTS+=" -m variant" scripts/test.sh xctest python simulat
 
 all=(variants dist packages cluster versions migration adapters light tutorials simulate fuzz models kills churn cold equal temporal moving
     everything promotion splits failover image compose guide systemd kubernetes ui seaweedfs jwt login cutover bounds repairs address thread
-    benchmarks copies tenants exports functions objects runtimes agents soak)
+    benchmarks copies tenants exports functions objects workers runtimes agents soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

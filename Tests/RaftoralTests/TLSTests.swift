@@ -6,7 +6,7 @@ import XCTest
 
 /// TLS connections over loopback, one layer above sockets. What clients of other makes see is in Tests/Python/access/test_security.py.
 final class TLSTests: LoopTestCase {
-    private static let folder: Result<String, any Error> = Result {
+    static let folder: Result<String, any Error> = Result {
         let folder = FileManager.default.temporaryDirectory.appendingPathComponent(
             "raftoral-certs-\(UUID().uuidString)"
         ).path

@@ -1,0 +1,113 @@
+import Foundation
+import Raftoral
+import RaftoralBase
+import XCTest
+
+final class WorkerStartTests: LoopTestCase {
+    private static let double = Scripted { number, context in try await context.step("double") { 2 * number } }
+
+    override func setUpWithError() throws {
+        // Starting the first process opens descriptors that stay.
+        _ = try TLSTests.folder.get()
+        try super.setUpWithError()
+    }
+
+    /// The result of a run, or why the worker has not started.
+    private static func outcome(_ configuration: WorkerConfiguration, security: ClientSecurityFiles? = nil) async
+        -> String
+    {
+        do {
+            return try await withWorker(configuration, workflows: double, security: security, log: .silent) {
+                "\(try await $0.start(Scripted.self, 21).result())"
+            }
+        } catch {
+            return "\(error)"
+        }
+    }
+
+    private static func expect(_ text: String, has part: String, line: UInt = #line) {
+        XCTAssertTrue(text.contains(part), text, line: line)
+    }
+
+    func test_aWrongConfigurationIsRefusedAtOnce() throws {
+        let silent = try silentAddress(on: loop)
+        try onLoop {
+            Self.expect(await Self.outcome(WorkerConfiguration(peers: [])), has: "`peers` is empty")
+            for lease in [Duration.milliseconds(999), .seconds(61), .seconds(-1)] {
+                var configuration = WorkerConfiguration(peers: [silent])
+                configuration.lease = lease
+                Self.expect(await Self.outcome(configuration), has: "choose one from 1 to 60 seconds")
+            }
+        }
+        XCTAssertThrowsError(try WorkflowWorker(WorkerConfiguration(peers: [silent]), log: .silent) {}) {
+            Self.expect("\($0)", has: "it has no workflow")
+        }
+    }
+
+    func test_aWorkerWithoutAClusterGivesUpInTime_orStopsWhenItIsAsked() throws {
+        let silent = try silentAddress(on: loop)
+        try onLoop {
+            var configuration = WorkerConfiguration(peers: [silent])
+            configuration.startTimeout = .milliseconds(200)
+            Self.expect(await Self.outcome(configuration), has: "no node has accepted the worker in time")
+            configuration.startTimeout = nil
+            configuration.lease = .seconds(1)
+            let log = Happenings()
+            let worker = try WorkflowWorker(configuration, log: log.logger) { Self.double }
+            let serving = Task { try await worker.serve() }
+            try await log.wait(for: "\(silent)")
+            worker.stop()
+            try await serving.value
+        }
+    }
+
+    func test_aServerWithoutTheServiceCountsAsAnOldCluster() throws {
+        let loop = loop
+        try onLoop {
+            let server = try await RunningServer.start(on: loop, address: .anyPort) { _ in }
+            Self.expect(await Self.outcome(WorkerConfiguration(peers: [server.address])), has: "upgrade all its nodes")
+            await server.shutdown()
+        }
+    }
+
+    func test_aMissingNamespaceIsNamed() throws {
+        try withPlainNodes { _, plain in
+            let text = await Self.outcome(WorkerConfiguration(peers: plain.peers, namespace: "shpo"))
+            Self.expect(text, has: "raftoral namespace create shpo")
+        }
+    }
+
+    func test_aWorkerNeedsTheRoleOfOne_overTLS() throws {
+        let (certificates, folder) = (try TLSTests.folder.get(), try temporaryDirectory(self))
+        let files = [
+            "worker": "worker-secret-of-the-test", "reader": "reader-secret-of-the-test", "unknown": "nobody's",
+            "access": """
+            token worker sha256:caf255a635b6b76535b30e004e65b8a68aa8afeedcc4b203e3a0d29d693b3444 worker:default operator:default
+            token reader sha256:c6c7243b9fa038092c4325151916a9fc79895abcf8680d2b1d38f42a3ce4e3d3 reader
+            """,
+        ]
+        for (name, text) in files { try text.write(toFile: "\(folder)/\(name)", atomically: false, encoding: .utf8) }
+        let nodes = TestNodes(loop: loop)
+        try onLoop {
+            var own = SecurityFiles()
+            own.tlsCertificate = certificates + "/node.pem"
+            own.tlsKey = certificates + "/node.key"
+            own.tlsCA = certificates + "/ca.pem"
+            own.access = folder + "/access"
+            let node = try await nodes.start(
+                NodeConfiguration(address: .anyPort, dataDirectory: "/data", bootstrap: true), security: own)
+            let configuration = WorkerConfiguration(peers: [node.address])
+            var security = ClientSecurityFiles()
+            security.trusted = certificates + "/ca.pem"
+            for token in [nil, "unknown", "reader"] {
+                security.token = token.map { "\(folder)/\($0)" }
+                let text = await Self.outcome(configuration, security: security)
+                Self.expect(text, has: "the role 'worker' in the namespace 'default'")
+            }
+            security.token = folder + "/worker"
+            let result = await Self.outcome(configuration, security: security)
+            XCTAssertEqual(result, "42")
+            await node.shutdown()
+        }
+    }
+}

@@ -42,6 +42,7 @@ package final class RemoteRuntime {
     /// In the order of their shards.
     private var sessions: [WorkerSession] = []
     private var phase = Phase.new
+    private var declarer: Declarer?
     private var lastFailure = GRPCStatus(.deadlineExceeded, "no node has answered")
     private var stopCompletions: [() -> Void] = []
 
@@ -69,7 +70,19 @@ package final class RemoteRuntime {
             }
             phase = .starting(completion, deadline: deadline)
         }
-        sessions = [makeSession(shard: 0)]
+        declarer = context.makeDeclarer { [weak self] in self?.lastFailure = $0 }
+        declarer?.onAdmission = { [weak self] in self?.didDeclare() }
+        declarer?.start()
+        if declarer?.admitsRuns != false { didDeclare() }
+    }
+
+    /// The cluster learns of the code only now, so no run of a new workflow can start before its limit.
+    private func didDeclare() {
+        if declarer?.refusal != nil { didStart(WorkerError(declaring: lastFailure, namespace: context.namespace)) }
+        switch phase {
+        case .starting, .running: sessions = [makeSession(shard: 0)]
+        case .new, .finishing, .closing, .ended: break
+        }
     }
 
     /// Begins no further attempt, lets open steps finish, and hands the runs on. Steps that are still open a second before the end of
@@ -95,6 +108,7 @@ package final class RemoteRuntime {
         didStart(nil)
         if case .finishing(let deadline) = phase { deadline.cancel() }
         phase = .ended
+        declarer?.stop()
         for session in sessions { session.end() }
         sessions = []
         publishPresence()

@@ -57,6 +57,7 @@ extension WorkflowSaga {
     ///   - timeout: for each attempt of the step and of its compensation. Nil: there is none.
     ///   - retry: the policy of the step.
     ///   - undoRetry: the policy of the compensation. Nil: the default.
+    ///   - queue: limits the attempts of both.
     ///   - executor: where both bodies run.
     ///   - body: gets the step's key.
     ///   - undo: gets the step's key and result, and a key of its own.
@@ -64,23 +65,26 @@ extension WorkflowSaga {
     @concurrent
     public func step<Output: Codable & Sendable>(
         _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, timeout: Duration? = nil,
-        retry: RetryPolicy = .default, undoRetry: RetryPolicy? = nil, on executor: StepExecutor? = nil,
+        retry: RetryPolicy = .default, undoRetry: RetryPolicy? = nil, queue: StepQueue? = nil,
+        on executor: StepExecutor? = nil,
         _ body: @escaping @Sendable (StepToken) async throws -> Output,
         undo: @escaping @Sendable (BoundStep<Output>, StepToken) async throws -> Void
     ) async throws -> Output {
-        try await bind(name, id?.description, timeout, retry, undoRetry, executor, context.encoding(body), undo)
+        try await bind(name, id?.description, timeout, retry, undoRetry, queue, executor, context.encoding(body), undo)
     }
 
-    /// As `step(_:id:timeout:retry:undoRetry:on:_:undo:)`, for bodies without a result.
+    /// As `step(_:id:timeout:retry:undoRetry:queue:on:_:undo:)`, for bodies without a result.
     @concurrent
     public func step(
         _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, timeout: Duration? = nil,
-        retry: RetryPolicy = .default, undoRetry: RetryPolicy? = nil, on executor: StepExecutor? = nil,
+        retry: RetryPolicy = .default, undoRetry: RetryPolicy? = nil, queue: StepQueue? = nil,
+        on executor: StepExecutor? = nil,
         _ body: @escaping @Sendable (StepToken) async throws -> Void,
         undo: @escaping @Sendable (BoundStep<Void>, StepToken) async throws -> Void
     ) async throws {
         _ = try await bind(
-            name, id?.description, timeout, retry, undoRetry, executor, withNullResult(body), Self.withoutResult(undo))
+            name, id?.description, timeout, retry, undoRetry, queue, executor, withNullResult(body),
+            Self.withoutResult(undo))
     }
 
     private static func withoutResult(_ undo: @escaping @Sendable (BoundStep<Void>, StepToken) async throws -> Void)
@@ -91,19 +95,19 @@ extension WorkflowSaga {
 
     private func bind<Output: Codable & Sendable>(
         _ name: String, _ id: String?, _ timeout: Duration?, _ retry: RetryPolicy, _ undoRetry: RetryPolicy?,
-        _ executor: StepExecutor?, _ body: @escaping StepBody,
+        _ queue: StepQueue?, _ executor: StepExecutor?, _ body: @escaping StepBody,
         _ undo: @escaping @Sendable (BoundStep<Output>, StepToken) async throws -> Void
     ) async throws -> Output {
         let result = Guarded<Output?>(nil)
         let compensation = Compensation()
         let output: Output
         do {
-            output = try await context.step(.step(name, id: id), timeout, retry, executor, body) { [self] key in
+            output = try await context.step(.step(name, id: id), timeout, retry, queue, executor, body) { [self] key in
                 let undoID = id ?? context.execution.value.placeInBranch
                 compensation.body.exchange { [context] in
                     let step = BoundStep(key: key, result: result.exchange(nil))
                     let _: Nothing = try await context.step(
-                        .compensation("undo \(name)", id: undoID), timeout, undoRetry ?? .default, executor,
+                        .compensation("undo \(name)", id: undoID), timeout, undoRetry ?? .default, queue, executor,
                         withNullResult { try await undo(step, $0) }, undoneKey: key)
                 }
                 register(.bound(compensation))

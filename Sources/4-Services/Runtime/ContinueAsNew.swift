@@ -20,10 +20,12 @@ extension WorkflowContext {
         try await continueAsNew(workflowType, version: version, input)
     }
 
-    fileprivate func continueAsNew(_ type: String, version: UInt32, _ input: some Sendable) async throws -> Never {
+    fileprivate func continueAsNew(_ type: String, version: UInt32, _ input: some Sendable, key: String = "")
+        async throws -> Never
+    {
         let execution = try enter(.step("continue as new"))
         let payload = try stored(input, as: "the next run's input")
-        await execution.continueAsNew(NextRun(type: type, version: version, input: payload))
+        await execution.continueAsNew(NextRun(type: type, version: version, input: payload, runKey: key))
         throw CancellationError()
     }
 }
@@ -36,13 +38,13 @@ extension TypedWorkflowContext {
     /// While a saga is open, the call stalls the run.
     @concurrent
     public func continueAsNew(_ input: W.Input) async throws -> Never {
-        try await continueAsNew(workflowType, version: version, input)
+        try await continueAsNew(workflowType, version: version, input, key: W.runKey.text(for: input))
     }
 
     /// As `continueAsNew(_:)`, with another type or version of the workflow.
     @concurrent
     public func continueAsNew<Next: Workflow>(as workflow: Next.Type, _ input: Next.Input) async throws -> Never
     where Next.Output == W.Output {
-        try await continueAsNew(Next.workflowType, version: Next.version, input)
+        try await continueAsNew(Next.workflowType, version: Next.version, input, key: Next.runKey.text(for: input))
     }
 }

@@ -55,7 +55,8 @@ extension WorkflowContext {
     ) async throws -> [C.Output] {
         var items: [ChildBatch.Item] = []
         for (input, id) in zip(inputs, ids) {
-            items.append(ChildBatch.Item(id: id, input: try stored(input, as: "the input of child \"\(id)\"").text))
+            let (text, key) = (try stored(input, as: "the input of child \"\(id)\"").text, C.runKey.text(for: input))
+            items.append(ChildBatch.Item(id: id, input: text, key: key.isEmpty ? nil : key))
         }
         let (batches, encodedOptions) = (ChildBatch.divide(items), try options(asked, ofChild: ids[0])?.encoded())
         // With 10 batches or more at a time, a slow child holds up only a small part of the work.
@@ -101,6 +102,7 @@ struct ChildBatch: Workflow {
     struct Item: Codable, Sendable {
         var id: String
         var input: String
+        var key: String?
     }
 
     struct Input: Codable, Sendable {
@@ -126,7 +128,8 @@ struct ChildBatch: Workflow {
         return try await mapInTasks(batch.items.count, limit: max(1, batch.limit)) { index in
             let item = batch.items[index]
             let record = try await context.record(
-                ofChild: batch.type, version: batch.version, Payload(text: item.input), id: item.id, options)
+                ofChild: batch.type, version: batch.version, Payload(text: item.input), id: item.id, options,
+                key: item.key ?? "")
             guard record.failure.isEmpty else {
                 throw Failure(id: item.id, message: record.failure, error: record.value?.text)
             }

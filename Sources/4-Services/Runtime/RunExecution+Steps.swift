@@ -3,7 +3,7 @@ import RaftoralCoreMessages
 import RaftoralModel
 
 /// One series of attempts of a step: from its call, or from the retry that has ended a pause.
-private struct AttemptSeries {
+struct AttemptSeries {
     var claim: Claim
     let retry: RetryPolicy
     let isStep: Bool
@@ -11,13 +11,17 @@ private struct AttemptSeries {
     let choice: OnMaxAttempts
     /// The attempts before the last pause.
     let formerCount: UInt32
-    let durationMax: Nanoseconds?
+    var durationMax: Nanoseconds?
     var beginning: Nanoseconds
     var token: StepAttempt
     /// The cluster has to know that it has begun, so that a repair asks for consent.
     var isSingleAttempt = false
     /// It is a single attempt that no new owner may repeat.
     var runsOnce = false
+    /// Of its last request to a step queue; 0: it has made none.
+    var slotNumber: UInt32 = 0
+    /// That request has asked for a slot.
+    var hasSlot = false
 
     var count: UInt32 { token.attempt - formerCount }
 
@@ -39,7 +43,7 @@ extension RunExecution {
     ///   - isStep: false for a value that is computed once, and never pauses.
     ///   - isBound: the step has a compensation, or is that compensation.
     func attempts(
-        of claim: Claim, _ retry: RetryPolicy, isStep: Bool = true, isBound: Bool = false,
+        of claim: Claim, _ retry: RetryPolicy, in queue: StepQueue? = nil, isStep: Bool = true, isBound: Bool = false,
         _ perform: StepBody
     ) async throws -> StepOutcome {
         var series = makeSeries(of: claim, retry, isStep: isStep, isBound: isBound)
@@ -50,16 +54,27 @@ extension RunExecution {
         if isStep, retry.attemptCountMax <= 1, runtime.awaitsRelease(id) {
             return series.inDoubt(StepPause.restoredType, StepPause.restoredFailure)
         }
+        if let queue {
+            try requireDeclared(queue, of: claim.key)
+        } else if !run.openSteps.isEmpty {
+            giveBackSlot(of: &series)
+        }
         var postponedCount: UInt32 = 0
         var lastError: (any Error)?
         openBodyCount += 1
         var isReported = false
         defer {
             openBodyCount -= 1
+            // Only in a run without marks does such a step end without a record.
+            if series.hasSlot, claim.marks == nil { giveBackSlot(of: &series) }
             if isReported, Task.isCancelled, isRunning { report(nil, at: claim.position) }
         }
         while true {
             do {
+                if let queue, try await !takeSlot(in: queue, for: &series) {
+                    let failure = "it was cancelled while it waited in the step queue \"\(queue.name)\""
+                    return StepOutcome(failure: runtime.bounded(failure), attempt: series.token.attempt)
+                }
                 let value = try await attemptWithStream(series, perform)
                 if value.data.count <= valueByteCountMax {
                     return StepOutcome(value: value, attempt: series.token.attempt)
@@ -68,6 +83,7 @@ extension RunExecution {
                 if claim.marks != nil, isStep || calls.hasStrictRules { throw UnstorableValue(excess) }
                 return StepOutcome(failure: excess, attempt: series.token.attempt)
             } catch is AttemptPostponed {
+                giveBackSlot(of: &series)
                 postponedCount += 1
                 try await postponeAttempt(count: postponedCount, outlastsTask: series.claim.mayHaveBegun)
                 if lastError == nil { series.beginning = runtime.clock.now }
@@ -77,6 +93,7 @@ extension RunExecution {
             } catch {
                 lastError = error
                 if let outcome = try outcome(of: series, after: error) { return outcome }
+                giveBackSlot(of: &series)
                 // Each report is an entry of the log, so they become rare.
                 if series.count >= 2, series.count.nonzeroBitCount == 1 {
                     let trouble = RunTrouble(

@@ -407,7 +407,8 @@ final class RunExecution {
         return executor.scheduler.isIdle(executor)
             && waits.keys.allSatisfy { wait in
                 wait.position.map {
-                    messageWaits.heldTimers.contains($0) || run.record(at: $0)?.isPending ?? isPaused(at: $0)
+                    messageWaits.heldTimers.contains($0)
+                        || run.record(at: $0)?.isPending ?? (isPaused(at: $0) || awaitsSlot(at: $0))
                 } ?? true
             }
     }

@@ -168,7 +168,7 @@ extension WorkflowContext {
             if one.isTaken { return }
             one.isTaken = true
             let _: Nothing = try await step(
-                .compensation(one.name, id: one.id), nil, .untilItSucceeds, nil, withNullResult(one.body))
+                .compensation(one.name, id: one.id), nil, .untilItSucceeds, nil, nil, withNullResult(one.body))
         }
     }
 }

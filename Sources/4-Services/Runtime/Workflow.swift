@@ -28,6 +28,9 @@ public protocol Workflow: Sendable, _IntegerVersion {
     /// The type of `onMaxAttempts`, which Swift infers. A fixed one would pass over a declaration of any other type.
     // swift-format-ignore: TypeNamesShouldBeCapitalized
     associatedtype _OnMaxAttempts = OnMaxAttempts?
+    /// The type of `runLimit`, likewise.
+    // swift-format-ignore: TypeNamesShouldBeCapitalized
+    associatedtype _RunLimit = WorkflowLimit
 
     /// By which the cluster knows it. The name of the type, unless said otherwise.
     static var workflowType: String { get }
@@ -43,6 +46,15 @@ public protocol Workflow: Sendable, _IntegerVersion {
     ///
     /// A run keeps the choice with which it has made its first record.
     static var isStrict: Bool { get }
+    /// How many of its runs execute at a time: `static let runLimit = WorkflowLimit(50, perKey: 2)`. Without it, any number.
+    static var runLimit: _RunLimit { get }
+    /// What limits and rates tell its runs apart by: `static let runKey = WorkflowKey<Job> { $0.customer }`. Without it, a child
+    /// has the key of its parent.
+    static var runKey: WorkflowKey<Input> { get }
+    /// When the cluster starts it: `static let schedule = WorkflowSchedule.cron("0 9 * * *")`. It must have no input.
+    static var schedule: WorkflowSchedule { get }
+    /// The queues that its steps name.
+    static var stepQueues: [StepQueue] { get }
 
     func run(_ input: Input, _ context: TypedWorkflowContext<Self>) async throws -> Output
 

@@ -32,7 +32,8 @@ extension WorkflowContext {
     {
         try await child(
             C.workflowType, version: C.version, on: Self.swiftQueue,
-            try stored(input, as: "the input of child \"\(id)\""), id: id, options, TypedErrors(C.Failure.self))
+            try stored(input, as: "the input of child \"\(id)\""), id: id, options, TypedErrors(C.Failure.self),
+            key: C.runKey.text(for: input))
     }
 
     /// Starts a workflow as a child of this one, exactly once, and returns when it has started.
@@ -53,7 +54,8 @@ extension WorkflowContext {
     ) async throws {
         let _: Nothing = try await child(
             C.workflowType, version: C.version, on: Self.swiftQueue,
-            try stored(input, as: "the input of child \"\(id)\""), id: id, options, nil, ParentEnd(policy))
+            try stored(input, as: "the input of child \"\(id)\""), id: id, options, nil, ParentEnd(policy),
+            key: C.runKey.text(for: input))
     }
 
     /// As `startChild(_:_:id:onParentEnd:)`, for a workflow that SDK workers execute.
@@ -100,11 +102,11 @@ extension WorkflowContext {
     /// - Parameter parentEnd: unless it is unspecified, the call waits only for the start.
     private func child<Output: Sendable>(
         _ type: String, version: UInt32, on queue: String, _ payload: Payload, id: String,
-        _ asked: StartOptions, _ errors: TypedErrors?, _ parentEnd: ParentEnd = .unspecified
+        _ asked: StartOptions, _ errors: TypedErrors?, _ parentEnd: ParentEnd = .unspecified, key: String = ""
     ) async throws -> Output {
         let options = try self.options(asked, ofChild: id)
         let record = try await self.record(
-            ofChild: type, version: version, on: queue, payload, id: id, options, parentEnd)
+            ofChild: type, version: version, on: queue, payload, id: id, options, parentEnd, key: key)
         return try await result(of: record, errors)
     }
 
@@ -117,14 +119,15 @@ extension WorkflowContext {
 
     func record(
         ofChild type: String, version: UInt32, on queue: String = WorkflowContext.swiftQueue, _ payload: Payload,
-        id: String, _ options: RunOptions?, _ parentEnd: ParentEnd = .unspecified
+        id: String, _ options: RunOptions?, _ parentEnd: ParentEnd = .unspecified, key: String = ""
     ) async throws -> HistoryEvent {
         try await awaited(Call(parentEnd == .unspecified ? .child : .childStart, id)) { run, epoch, claim in
             .delegation(
                 .init(
                     run: run, epoch: epoch, position: claim.position, key: id, workflowID: id, type: type,
                     version: version,
-                    taskQueue: queue, input: payload, parentEnd: parentEnd, call: claim.marks, options: options))
+                    taskQueue: queue, input: payload, parentEnd: parentEnd, call: claim.marks, options: options,
+                    runKey: key))
         }
     }
 }

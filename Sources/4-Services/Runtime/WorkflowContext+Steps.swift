@@ -25,63 +25,70 @@ extension WorkflowContext {
     ///     cancelled. A body that ignores that may still run when the next attempt begins. Nil: there is none.
     ///   - retry: how often and at what pace the step is tried.
     ///   - isReadOnly: the body changes nothing outside of the run, so a failure after it leaves nothing in effect.
+    ///   - queue: limits its attempts across all nodes and workers. The workflow declares it in `stepQueues`.
     ///   - executor: where the body runs. One that blocks or computes for long belongs on `.threadPool`.
     ///   - body: gets the step's idempotency key. Give it to other systems, so that a body which runs twice acts once.
     @concurrent
     public func step<Output: Codable & Sendable>(
         _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, timeout: Duration? = nil,
-        retry: RetryPolicy = .default, isReadOnly: Bool = false, on executor: StepExecutor? = nil,
+        retry: RetryPolicy = .default, isReadOnly: Bool = false, queue: StepQueue? = nil,
+        on executor: StepExecutor? = nil,
         _ body: @escaping @Sendable (_ key: String) async throws -> Output
     ) async throws -> Output {
         try await step(
-            .step(name, id: id?.description, isReadOnly: isReadOnly), timeout, retry, executor, encoding(body))
+            .step(name, id: id?.description, isReadOnly: isReadOnly), timeout, retry, queue, executor, encoding(body))
     }
 
-    /// As `step(_:id:timeout:retry:isReadOnly:on:_:)`, for bodies that need no key.
+    /// As `step(_:id:timeout:retry:isReadOnly:queue:on:_:)`, for bodies that need no key.
     @concurrent
     public func step<Output: Codable & Sendable>(
         _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, timeout: Duration? = nil,
-        retry: RetryPolicy = .default, isReadOnly: Bool = false, on executor: StepExecutor? = nil,
+        retry: RetryPolicy = .default, isReadOnly: Bool = false, queue: StepQueue? = nil,
+        on executor: StepExecutor? = nil,
         _ body: @escaping @Sendable () async throws -> Output
     ) async throws -> Output {
         try await step(
-            .step(name, id: id?.description, isReadOnly: isReadOnly), timeout, retry, executor,
+            .step(name, id: id?.description, isReadOnly: isReadOnly), timeout, retry, queue, executor,
             encoding { _ in try await body() })
     }
 
-    /// As `step(_:id:timeout:retry:isReadOnly:on:_:)`, for bodies without a result.
+    /// As `step(_:id:timeout:retry:isReadOnly:queue:on:_:)`, for bodies without a result.
     @concurrent
     public func step(
         _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, timeout: Duration? = nil,
-        retry: RetryPolicy = .default, isReadOnly: Bool = false, on executor: StepExecutor? = nil,
+        retry: RetryPolicy = .default, isReadOnly: Bool = false, queue: StepQueue? = nil,
+        on executor: StepExecutor? = nil,
         _ body: @escaping @Sendable (_ key: String) async throws -> Void
     ) async throws {
         let _: Nothing = try await step(
-            .step(name, id: id?.description, isReadOnly: isReadOnly), timeout, retry, executor, withNullResult(body))
+            .step(name, id: id?.description, isReadOnly: isReadOnly), timeout, retry, queue, executor,
+            withNullResult(body))
     }
 
-    /// As `step(_:id:timeout:retry:isReadOnly:on:_:)`, for bodies without a key and a result.
+    /// As `step(_:id:timeout:retry:isReadOnly:queue:on:_:)`, for bodies without a key and a result.
     @concurrent
     public func step(
         _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, timeout: Duration? = nil,
-        retry: RetryPolicy = .default, isReadOnly: Bool = false, on executor: StepExecutor? = nil,
+        retry: RetryPolicy = .default, isReadOnly: Bool = false, queue: StepQueue? = nil,
+        on executor: StepExecutor? = nil,
         _ body: @escaping @Sendable () async throws -> Void
     ) async throws {
         let _: Nothing = try await step(
-            .step(name, id: id?.description, isReadOnly: isReadOnly), timeout, retry, executor,
+            .step(name, id: id?.description, isReadOnly: isReadOnly), timeout, retry, queue, executor,
             withNullResult { _ in try await body() })
     }
 
     /// `bind` is for a bound step and `undoneKey` for its compensation, as in `record(of:)`.
     @concurrent
     func step<Output: Codable & Sendable>(
-        _ call: Call, _ timeout: Duration?, _ retry: RetryPolicy, _ executor: StepExecutor?, _ body: @escaping StepBody,
+        _ call: Call, _ timeout: Duration?, _ retry: RetryPolicy, _ queue: StepQueue?, _ executor: StepExecutor?,
+        _ body: @escaping StepBody,
         undoneKey: String = "", bind: (@Sendable (String) -> Void)? = nil
     ) async throws -> Output {
         let (target, isBound) = (executor ?? bodyExecutor, bind != nil || !undoneKey.isEmpty)
         let record = try await record(of: call, bind: bind, undoneKey: undoneKey) { execution, claim in
             let body = execution.wrapped(body, of: call.name)
-            return try await execution.attempts(of: claim, retry, isBound: isBound) { token in
+            return try await execution.attempts(of: claim, retry, in: queue, isBound: isBound) { token in
                 guard let timeout else {
                     return try await self.execution.value.performTraced(body, token, of: call.name, on: target)
                 }

@@ -8,7 +8,7 @@ struct WorkflowDefinition: Sendable {
     var errors: TypedErrors?
     /// For the steps that make no choice of their own.
     var onMaxAttempts: OnMaxAttempts?
-    /// Why its choice cannot be read. Nil: it can.
+    /// Why its choice or its limit cannot be read. Nil: it can.
     var mistake: String?
     var strictness = Strictness(declared: nil)
     /// Nil for a function.
@@ -34,8 +34,14 @@ public struct WorkflowRegistry: Sendable {
 
     /// Nil: nothing remembers a run that stops the node.
     package var fatalRuns: FatalRuns?
-    /// Why no node may start with these workflows. Nil: it may.
-    package private(set) var conflict: String?
+    /// Names the application whose limits, rates and schedules these workflows declare. Keep it through all deploys, and give it
+    /// to no other application or task queue of the namespace. Nil: they declare none.
+    public var app: String?
+    var declarations = AppDeclarations()
+
+    private var typeConflict: String?
+    /// Why no node or worker may start with these workflows. Nil: it may.
+    package var conflict: String? { typeConflict ?? mistakeInDeclarations }
 
     public init() {}
 
@@ -102,7 +108,7 @@ public struct WorkflowRegistry: Sendable {
     public mutating func register<W: Workflow>(_ workflow: W) {
         let (type, version) = (W.workflowType, W.version)
         if let other = definitions[type]?[version]?.swiftType, other != W.self {
-            conflict =
+            typeConflict =
                 "\(String(reflecting: other)) and \(String(reflecting: W.self)) are both registered as workflow \"\(type)\" "
                 + "version \(version): give one of them another `workflowType` or `version`"
         }
@@ -111,9 +117,11 @@ public struct WorkflowRegistry: Sendable {
                 let output = try await workflow.run(try context.input(input), TypedWorkflowContext<W>(context))
                 return try context.stored(output, as: "the run's result")
             },
-            errors: TypedErrors(W.Failure.self), onMaxAttempts: W.choice, mistake: W.mistakeInChoice,
+            errors: TypedErrors(W.Failure.self), onMaxAttempts: W.choice,
+            mistake: W.mistakeInChoice ?? W.mistakeInLimit,
             strictness: Strictness(of: W.self),
             swiftType: W.self)
+        declarations.add(W.self)
         if W.self != ChildBatch.self { register(ChildBatch()) }
     }
 

@@ -70,6 +70,8 @@ public final class WorkflowRuntime {
     package var onVacated: ((RunID) -> Void)?
     /// Whether all nodes can read a failure that has passed the codec.
     package var encodesFailures: () -> Bool = { false }
+    /// Whether all nodes know step queues.
+    package var queuesSteps: () -> Bool = { true }
     /// An injected bug.
     package var parksOverEvents = false
     /// Hears of the trouble at a position of a run, and with nil of its end, unless a record at the position ends it.
@@ -127,6 +129,8 @@ public final class WorkflowRuntime {
 
     var codec: (any PayloadCodec)? { registry.codec }
     var store: (any PayloadStore)? { registry.store }
+
+    func stepQueue(named name: String) -> StepQueue? { registry.declarations.queues[UTF8Key(name)] }
 
     func wrappers(ofStep name: String) -> ([any StepMiddleware], StepReplacement?) {
         (registry.middleware, registry.replacements[name])
@@ -315,11 +319,12 @@ public final class WorkflowRuntime {
             guard !runs.needsFetch(id) else { return fetchQueued() }
             queue.removeFirst()
             queued.remove(id)
-            guard let run = runs.run(id), isMine(run), executions[id] == nil, !run.isPaused, !isBarred(run) else {
-                continue
-            }
+            guard let run = runs.run(id), isMine(run), executions[id] == nil else { continue }
+            if run.isPaused { giveBackSlots(of: run) }
+            guard !run.isPaused, !isBarred(run) else { continue }
             guard let definition = registry.definition(type: run.type, version: run.version) else {
                 unregistered.insert(run, in: namespaceOfRun(id))
+                giveBackSlots(of: run)
                 let isUnexecuted = !mayHaveExecuted(run) && run.records.isEmpty && run.openSteps.isEmpty
                 if let reason = waitingReason(of: id) { leave(run, because: reason, isUnexecuted: isUnexecuted) }
                 continue

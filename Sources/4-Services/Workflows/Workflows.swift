@@ -28,6 +28,8 @@ package final class Workflows: GroupService {
     private var timeGaps = TimeGaps()
     let ownership: RunOwnership
     private let workers: WorkerKeeper
+    /// Nil unless this node's workflows belong to an app.
+    package let declarers: NodeDeclarers?
     let deadlines: RunDeadlines
     private var jobs: [any GroupService]
     private var effectJobs: [any EffectJob] = []
@@ -46,9 +48,17 @@ package final class Workflows: GroupService {
         workers = WorkerKeeper(group, machine, ownership.moves)
         deadlines = RunDeadlines(group, machine, runs, dispatcher)
         zones = ZoneLoader(group, machine)
+        declarers = NodeDeclarers(node, machine, registry)
         jobs = [SettingsReconciler(group, machine), zones]
         add(StrayDropper(group, machine))
         add(workers)
+        ownership.runtime.queuesSteps = { machine.engine.rules.queuesSwiftSteps }
+        if let declarers {
+            add(declarers)
+            let runtime = ownership.runtime
+            runtime.isBarred = { [isBarred = runtime.isBarred] in declarers.bars($0) || isBarred($0) }
+            declarers.onRelease = { [weak runtime] in runtime?.resumePassedOver() }
+        }
         runs.loader.release = { [weak runtime = ownership.runtime] in runtime?.release($0) ?? true }
         machine.onFetch = { [weak loader = runs.loader, clock = node.clock] names, completion in
             loader?.fetch(names) { failure in
@@ -62,6 +72,7 @@ package final class Workflows: GroupService {
     /// Serves both APIs.
     package func register(on router: Router) {
         self.router = router
+        declarers?.router = router
         router.serve { [self] (call, request: GetPollersRequest) in
             let name = request.detailedNamespace
             var response = dispatcher.pollers(detailing: name.isEmpty ? nil : engine.namespaces[name]?.number)

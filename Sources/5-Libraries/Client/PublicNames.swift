@@ -85,6 +85,10 @@ public typealias PayloadStore = RaftoralRuntime.PayloadStore
 public typealias FolderPayloadStore = RaftoralRuntime.FolderPayloadStore
 public typealias ParentEndPolicy = RaftoralRuntime.ParentEndPolicy
 public typealias StartOptions = RaftoralRuntime.StartOptions
+public typealias WorkflowLimit = RaftoralRuntime.WorkflowLimit
+public typealias WorkflowKey = RaftoralRuntime.WorkflowKey
+public typealias WorkflowSchedule = RaftoralRuntime.WorkflowSchedule
+public typealias StepQueue = RaftoralRuntime.StepQueue
 public typealias RunID = RaftoralBase.RunID
 
 // MARK: - Calls of proto/raftoral.proto

@@ -27,7 +27,7 @@ public struct ScheduleClient: Sendable {
     public func create<W: Workflow>(
         _ id: String, _ workflow: W.Type, _ input: W.Input, at spec: ScheduleSpec, options: ScheduleOptions = .init()
     ) async throws(WorkflowCallError) {
-        let schedule = try await schedule(id, W.workflowType, input, spec, options)
+        let schedule = try await schedule(id, workflow, input, spec, options)
         _ = try await call(
             Temporal.CreateScheduleRequest(
                 namespace: namespace, scheduleID: id, schedule: schedule, requestID: UUID().uuidString), kind: .write)
@@ -37,7 +37,7 @@ public struct ScheduleClient: Sendable {
     public func update<W: Workflow>(
         _ id: String, _ workflow: W.Type, _ input: W.Input, at spec: ScheduleSpec, options: ScheduleOptions = .init()
     ) async throws(WorkflowCallError) {
-        let schedule = try await schedule(id, W.workflowType, input, spec, options)
+        let schedule = try await schedule(id, workflow, input, spec, options)
         _ = try await call(
             Temporal.UpdateScheduleRequest(
                 namespace: namespace, scheduleID: id, schedule: schedule, requestID: UUID().uuidString), kind: .write)
@@ -89,14 +89,17 @@ public struct ScheduleClient: Sendable {
         _ = try await call(Temporal.DeleteScheduleRequest(namespace: namespace, scheduleID: id), kind: .write)
     }
 
-    private func schedule(
-        _ id: String, _ type: String, _ input: some Sendable, _ spec: ScheduleSpec,
+    private func schedule<W: Workflow>(
+        _ id: String, _: W.Type, _ input: W.Input, _ spec: ScheduleSpec,
         _ options: ScheduleOptions
     ) async throws(WorkflowCallError) -> Temporal.Schedule {
         let payload = try await client.stored(input, "the input")
-        let action = Temporal.NewWorkflowExecutionInfo(
-            workflowID: options.workflowID ?? id, workflowType: .init(name: type),
+        var action = Temporal.NewWorkflowExecutionInfo(
+            workflowID: options.workflowID ?? id, workflowType: .init(name: W.workflowType),
             taskQueue: .init(name: SwiftStart.taskQueue, kind: .normal), input: payload.list)
+        if let keyed = try RunOptions.make(StartOptions().keyed(for: W.self, input), for: client) {
+            action.searchAttributes = .init(indexedFields: keyed.searchAttributes.mapValues { Temporal.Payload($0) })
+        }
         return .init(
             spec: spec.message, action: .init(startWorkflow: action),
             policies: .init(

@@ -26,7 +26,7 @@ extension WorkflowClient {
     ) async throws(WorkflowCallError) -> StartedWorkflow<W> {
         try requireExact(input, for: W.self, "the input")
         try requireExact(value, for: W.self, "the signal")
-        let chosen = try RunOptions.make(options, for: self) ?? RunOptions()
+        let chosen = try RunOptions.make(options.keyed(for: W.self, input), for: self) ?? RunOptions()
         var texts = [id, signal.name, signalID, chosen.fairnessKey]
         texts += chosen.memo.keys
         texts += chosen.searchAttributes.keys

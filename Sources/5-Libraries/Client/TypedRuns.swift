@@ -50,7 +50,8 @@ extension WorkflowClient {
         try requireExact(input, for: W.self, "the input")
         do throws(WorkflowCallError) {
             let started = try await begin(
-                W.workflowType, version: W.version, input, id: id, requestID: requestID, options)
+                W.workflowType, version: W.version, input, id: id, requestID: requestID,
+                options.keyed(for: W.self, input))
             return StartedWorkflow(client: self, workflowID: started.workflowID, runID: started.runID)
         } catch {
             guard existing == .attach, error.isUsedID else { throw error }

@@ -34,6 +34,7 @@ public final class ClusterNode: WorkflowClient {
     /// - Parameters:
     ///   - adminAddress: where to serve metrics, health and state over HTTP/1.1; nil: nowhere.
     ///   - log: takes the lines of the node and of `WorkflowContext.log`.
+    ///   - app: names the application, if its workflows declare limits, rates or schedules.
     ///   - codec: for the workflows, and for the calls of the node.
     ///   - store: keeps their values over 128 KiB.
     ///   - middleware: wraps the attempts of all steps.
@@ -41,7 +42,8 @@ public final class ClusterNode: WorkflowClient {
     @_disfavoredOverload
     public init(
         _ configuration: NodeConfiguration, adminAddress: HostPort? = nil, security: SecurityFiles = SecurityFiles(),
-        log: RaftoralLogger = .standard(), codec: (any PayloadCodec)? = nil, store: (any PayloadStore)? = nil,
+        log: RaftoralLogger = .standard(), app: String? = nil, codec: (any PayloadCodec)? = nil,
+        store: (any PayloadStore)? = nil,
         middleware: [any StepMiddleware] = [],
         @WorkflowList workflows: () -> [any Workflow]
     ) {
@@ -56,6 +58,7 @@ public final class ClusterNode: WorkflowClient {
         start = Task { await node.wait() }
         let workflows = workflows()
         register = { registry in
+            registry.app = app
             registry.codec = codec
             registry.store = store
             registry.middleware = middleware

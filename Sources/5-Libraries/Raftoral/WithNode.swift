@@ -13,6 +13,7 @@ import RaftoralTelemetry
 ///
 /// - Parameters:
 ///   - workflows: those that this node can execute. It gets runs of no others.
+///   - app: names the application, if its workflows declare limits, rates or schedules.
 ///   - codec: for the workflows, and for the calls of the node.
 ///   - store: keeps their values over 128 KiB.
 ///   - middleware: wraps the attempts of all steps.
@@ -20,20 +21,21 @@ import RaftoralTelemetry
 ///   - log: takes the lines of the node and of `WorkflowContext.log`.
 @_disfavoredOverload
 public func withNode<Output>(
-    _ configuration: NodeConfiguration, workflows: any Workflow..., codec: (any PayloadCodec)? = nil,
+    _ configuration: NodeConfiguration, workflows: any Workflow..., app: String? = nil,
+    codec: (any PayloadCodec)? = nil,
     store: (any PayloadStore)? = nil, middleware: [any StepMiddleware] = [],
     adminAddress: HostPort? = nil, security: SecurityFiles = SecurityFiles(),
     log: RaftoralLogger = .standard(), body: (_ node: RunningNode) async throws -> Output
 ) async throws -> Output {
     try await runNode(
-        configuration, workflows: workflows, codec: codec, store: store, middleware: middleware,
+        configuration, workflows: workflows, app: app, codec: codec, store: store, middleware: middleware,
         adminAddress: adminAddress, security: security, log: log,
         body: body)
 }
 
 /// `withNode` for an array, because one overload cannot pass its variadic arguments to another.
 func runNode<Output>(
-    _ configuration: NodeConfiguration, workflows: [any Workflow], codec: (any PayloadCodec)?,
+    _ configuration: NodeConfiguration, workflows: [any Workflow], app: String?, codec: (any PayloadCodec)?,
     store: (any PayloadStore)?, middleware: [any StepMiddleware], adminAddress: HostPort?,
     security: SecurityFiles, log: RaftoralLogger, body: (_ node: RunningNode) async throws -> Output
 ) async throws -> Output {
@@ -41,6 +43,7 @@ func runNode<Output>(
         let node = try await RunningNode.start(
             configuration, on: loop, adminAddress: adminAddress, security: security, log: log
         ) { registry in
+            registry.app = app
             registry.codec = codec
             registry.store = store
             registry.middleware = middleware

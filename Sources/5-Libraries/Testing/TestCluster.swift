@@ -46,15 +46,34 @@ public func withTestCluster<Output: Sendable>(
         let logger = RaftoralLogger.standard(label: "raftoral.test", level: .warning)
         let node = try await RunningNode.start(
             NodeConfiguration(address: HostPort(host: "127.0.0.1", port: 0), dataDirectory: "/test", bootstrap: true),
-            on: thread.loop, disk: MemoryDisk(), logger: logger, adjusting: { time.control(&$0) }, workflows: register)
+            on: thread.loop, disk: MemoryDisk(), logger: logger, adjusting: { time.control(&$0) },
+            workflows: { registry in
+                try register(&registry)
+                if registry.needsApp { registry.app = "test" }
+            })
         time.begin(with: node)
-        outcome = await ReplayVerdict(of: node).judge { try await body(node, time) }
+        outcome = await ReplayVerdict(of: node).judge {
+            try await node.awaitDeclarations()
+            return try await body(node, time)
+        }
     } catch {
         await thread.end()
         throw error
     }
     await thread.end()
     return try outcome.get()
+}
+
+extension RunningNode {
+    /// Returns when the cluster has the limits, rates and schedules of the workflows. Throws if it refuses one.
+    fileprivate func awaitDeclarations() async throws {
+        while try await call({ $0.workflows.declarers?.ofDefaultNamespace?.admitsRuns == false }) {
+            try await Task.sleep(for: .milliseconds(1))
+        }
+        if let refusal = try await call({ $0.workflows.declarers?.ofDefaultNamespace?.refusal }) {
+            throw NodeError.conflictingWorkflows("the cluster refuses a declaration: \(refusal)")
+        }
+    }
 }
 
 /// The time of a test cluster. It passes like that of the machine, and leaps when the test says so.

@@ -14,13 +14,14 @@ import RaftoralTelemetry
 /// The parameters and the errors are those of `WorkflowWorker`.
 @_disfavoredOverload
 public func withWorker<Output>(
-    _ configuration: WorkerConfiguration, workflows: any Workflow..., codec: (any PayloadCodec)? = nil,
+    _ configuration: WorkerConfiguration, workflows: any Workflow..., app: String? = nil,
+    codec: (any PayloadCodec)? = nil,
     store: (any PayloadStore)? = nil, middleware: [any StepMiddleware] = [],
     security: ClientSecurityFiles? = nil, log: RaftoralLogger = .standard(),
     body: (_ worker: WorkflowWorker) async throws -> Output
 ) async throws -> Output {
     try await WorkflowWorker(
-        configuration, security: security, log: log, codec: codec, store: store, middleware: middleware
+        configuration, security: security, log: log, app: app, codec: codec, store: store, middleware: middleware
     ) {
         for workflow in workflows { workflow }
     }.serve(during: body)

@@ -40,6 +40,7 @@ public final class WorkflowWorker: Sendable {
     /// - Parameters:
     ///   - security: the files of TLS and credentials, which need the role `worker`; nil: cleartext.
     ///   - log: takes the lines of the worker and of `WorkflowContext.log`.
+    ///   - app: names the application, if its workflows declare limits, rates or schedules.
     ///   - codec: for the workflows, and for the calls of the worker.
     ///   - store: keeps their values over 128 KiB.
     ///   - middleware: wraps the attempts of all steps.
@@ -47,10 +48,12 @@ public final class WorkflowWorker: Sendable {
     @_disfavoredOverload
     public convenience init(
         _ configuration: WorkerConfiguration, security: ClientSecurityFiles? = nil, log: RaftoralLogger = .standard(),
-        codec: (any PayloadCodec)? = nil, store: (any PayloadStore)? = nil, middleware: [any StepMiddleware] = [],
+        app: String? = nil, codec: (any PayloadCodec)? = nil, store: (any PayloadStore)? = nil,
+        middleware: [any StepMiddleware] = [],
         @WorkflowList workflows: () -> [any Workflow]
     ) throws {
         var registry = WorkflowRegistry()
+        registry.app = app
         registry.codec = codec
         registry.store = store
         registry.middleware = middleware

@@ -20219,7 +20219,7 @@ const ProtobufCMessageDescriptor raftoral__engine__open_swift_step__descriptor =
   (ProtobufCMessageInit) raftoral__engine__open_swift_step__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__step_slot_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__step_slot_request__field_descriptors[8] =
 {
   {
     "number",
@@ -20293,10 +20293,36 @@ static const ProtobufCFieldDescriptor raftoral__engine__step_slot_request__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "granted_milliseconds",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StepSlotRequest, granted_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lapsed_queue",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StepSlotRequest, lapsed_queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__step_slot_request__field_indices_by_name[] = {
   5,   /* field[5] = asked_milliseconds */
   1,   /* field[1] = attempt */
+  6,   /* field[6] = granted_milliseconds */
+  7,   /* field[7] = lapsed_queue */
   3,   /* field[3] = may_have_begun */
   0,   /* field[0] = number */
   2,   /* field[2] = remaining_milliseconds */
@@ -20305,7 +20331,7 @@ static const unsigned raftoral__engine__step_slot_request__field_indices_by_name
 static const ProtobufCIntRange raftoral__engine__step_slot_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__step_slot_request__descriptor =
 {
@@ -20315,7 +20341,7 @@ const ProtobufCMessageDescriptor raftoral__engine__step_slot_request__descriptor
   "Raftoral__Engine__StepSlotRequest",
   "raftoral.engine",
   sizeof(Raftoral__Engine__StepSlotRequest),
-  6,
+  8,
   raftoral__engine__step_slot_request__field_descriptors,
   raftoral__engine__step_slot_request__field_indices_by_name,
   1,  raftoral__engine__step_slot_request__number_ranges,

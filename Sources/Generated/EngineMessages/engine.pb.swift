@@ -7160,14 +7160,19 @@ public struct StepSlotRequest: ComparedByEncoding {
     public var slot: Optional<Slot>
     /// Its place in the queue.
     public var askedMilliseconds: Int64
+    public var grantedMilliseconds: Int64
+    /// Has granted it a slot that no worker has taken in time. Without `slot` it waits for a worker.
+    public var lapsedQueue: String
 
-    public init(number: UInt32 = 0, attempt: UInt32 = 0, remainingMilliseconds: UInt64 = 0, mayHaveBegun: Bool = false, slot: Slot? = nil, askedMilliseconds: Int64 = 0) {
+    public init(number: UInt32 = 0, attempt: UInt32 = 0, remainingMilliseconds: UInt64 = 0, mayHaveBegun: Bool = false, slot: Slot? = nil, askedMilliseconds: Int64 = 0, grantedMilliseconds: Int64 = 0, lapsedQueue: String = "") {
         self.number = number
         self.attempt = attempt
         self.remainingMilliseconds = remainingMilliseconds
         self.mayHaveBegun = mayHaveBegun
         self.slot = slot
         self.askedMilliseconds = askedMilliseconds
+        self.grantedMilliseconds = grantedMilliseconds
+        self.lapsedQueue = lapsedQueue
     }
 }
 
@@ -7191,11 +7196,15 @@ extension StepSlotRequest: ProtobufMessage {
             remainingMilliseconds: raw.pointee.remaining_milliseconds,
             mayHaveBegun: raw.pointee.may_have_begun != 0,
             slot: try FieldReader.message(raw.pointee.slot),
-            askedMilliseconds: raw.pointee.asked_milliseconds)
+            askedMilliseconds: raw.pointee.asked_milliseconds,
+            grantedMilliseconds: raw.pointee.granted_milliseconds,
+            lapsedQueue: try FieldReader.text(raw.pointee.lapsed_queue, "raftoral.engine.StepSlotRequest.lapsed_queue"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.lapsedQueue.isEmpty { writer.text(8, self.lapsedQueue) }
+        if self.grantedMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.grantedMilliseconds)) }
         if self.askedMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.askedMilliseconds)) }
         if let value = self.slot { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
         if self.mayHaveBegun { writer.varint(4, self.mayHaveBegun ? 1 : 0) }

@@ -9,7 +9,14 @@ import RaftoralModel
 // The request is a part of the open step, so a replay finds it at the same position, and a run that only waits can be parked. The
 // slot is free when the step has a record or pauses, when its owner gives it back, and when the run stalls or ends. A new owner has
 // to wait for it again, in the step's former place, so that the attempt which it repeats counts for the rates.
+//
+// A parked run of workers has no owner, and a grant sends it to one. If none takes it soon, the slot lapses, and the step waits again once
+// the run has a worker. Otherwise such runs would block the queue, and all that an outage has left would begin at once. A request
+// lapses only once, so busy workers cannot starve it.
 extension SwiftPart {
+    /// For how long a step queue keeps a slot for a step whose run no Swift worker has taken yet.
+    static let unclaimedSlotMillisecondsMax: Int64 = 2_000
+
     /// Those that the steps have, and those that they wait for.
     var stepSlots: [Slot] { openSteps.compactMap { $0.request?.slot } }
 
@@ -49,22 +56,29 @@ extension SwiftPart {
             && run.namespace?.slotCounts.waitingSteps[UTF8Key(asked.queue)] == nil
         let wanted = Slot(queue: asked.queue, key: run.slot.stepKey)
         if isFirst, !run.isPaused, let slot = try? run.slot.attemptSlot(wanted) {
-            setSlot(slot, at: index)
+            grant(slot, at: index, change)
         } else {
             enqueue(at: index, in: asked.queue)
         }
         wake(at: position)
     }
 
-    fileprivate func admit(at position: UInt32) throws(ExecutionRejection) -> ExecutionResult {
+    fileprivate func admit(at position: UInt32, _ change: borrowing Change) throws(ExecutionRejection)
+        -> ExecutionResult
+    {
         guard let index = index(ofOpenStep: position), let awaited = queuedStep(at: position)?.request?.slot else {
             throw .notFound("the step waits for no slot")
         }
         let slot = try run.slot.attemptSlot(Slot(queue: awaited.queue, key: awaited.key))
         // The owner has to know that the step may begin, also in a namespace that counts no further keys.
-        setSlot(slot ?? Slot(queue: awaited.queue), at: index)
+        grant(slot ?? Slot(queue: awaited.queue), at: index, change)
         wake(at: position)
         return .done
+    }
+
+    private func grant(_ slot: Slot, at index: Int, _ change: borrowing Change) {
+        run.state.openSwiftSteps[index].request?.grantedMilliseconds = change.now
+        setSlot(slot, at: index)
     }
 
     private func enqueue(at index: Int, in queue: String) {
@@ -75,7 +89,7 @@ extension SwiftPart {
     /// Keeps the counts, the leader's queue and the runtime's view up to date.
     func setSlot(_ slot: Slot?, at index: Int) {
         let (position, former) = (openSteps[index].position, openSteps[index].request?.slot)
-        guard slot != former else { return }
+        if slot == nil { run.state.openSwiftSteps[index].request?.lapsedQueue = "" }
         run.slot.free(former)
         if let slot { run.namespace?.count(1, for: slot, isOfRuns: false) }
         if former?.isAwaited == true || slot?.isAwaited == true { run.swiftMemory.requeuedSteps.append(position) }
@@ -87,11 +101,29 @@ extension SwiftPart {
     func freeStepSlots() { for index in openSteps.indices { setSlot(nil, at: index) } }
 
     /// The run has another owner.
-    func returnStepSlots() {
+    func passStepSlots(from former: NodeID, to next: NodeID) {
         for index in openSteps.indices {
-            guard let slot = openSteps[index].request?.slot, !slot.isAwaited else { continue }
-            run.state.openSwiftSteps[index].request?.mayHaveBegun = true
-            enqueue(at: index, in: slot.queue)
+            guard let request = openSteps[index].request else { continue }
+            if let slot = request.slot, !slot.isAwaited, !former.isQueue {
+                run.state.openSwiftSteps[index].request?.mayHaveBegun = true
+                enqueue(at: index, in: slot.queue)
+            } else if request.slot == nil, !request.lapsedQueue.isEmpty, !next.isQueue {
+                enqueue(at: index, in: request.lapsedQueue)
+            }
+        }
+    }
+
+    var lapseMilliseconds: Int64? {
+        guard !openSteps.isEmpty, run.state.function?.owner.isQueue == true else { return nil }
+        return openSteps.compactMap { $0.request?.lapseMilliseconds }.min()
+    }
+
+    func lapseStepSlots(at milliseconds: Int64) {
+        for index in openSteps.indices {
+            guard let request = openSteps[index].request, request.lapseMilliseconds == milliseconds else { continue }
+            setSlot(nil, at: index)
+            run.state.openSwiftSteps[index].request?.lapsedQueue = request.slot?.queue ?? ""
+            run.function?.openSteps[openSteps[index].position] = openSteps[index].view
         }
     }
 
@@ -104,9 +136,15 @@ extension SwiftPart {
 }
 
 extension StepSlotRequest {
+    fileprivate var lapseMilliseconds: Int64? {
+        guard slot?.isAwaited == false, lapsedQueue.isEmpty else { return nil }
+        return grantedMilliseconds.saturatingSum(SwiftPart.unclaimedSlotMillisecondsMax)
+    }
+
     var view: StepSlot {
         StepSlot(
-            queue: slot?.queue ?? "", number: number, attempt: attempt, remainingMilliseconds: remainingMilliseconds,
+            queue: slot?.queue ?? lapsedQueue, number: number, attempt: attempt,
+            remainingMilliseconds: remainingMilliseconds,
             mayHaveBegun: mayHaveBegun, isGranted: slot?.isAwaited == false)
     }
 }
@@ -135,8 +173,8 @@ extension ExecutionCommand.AdmitStep: EngineCommand {
     var runTarget: Target { .own(run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.update(engine.task(run), &change) { run, _ throws(ExecutionRejection) in
-            try run.swift.admit(at: position)
+        try engine.update(engine.task(run), &change) { run, change throws(ExecutionRejection) in
+            try run.swift.admit(at: position, change)
         }
     }
 }

@@ -19,10 +19,14 @@ extension SwiftPart {
     var hasRetriedStep: Bool { pauses.contains { $0.step?.isExhausted == false } }
 
     var byteCount: Int { run.state.swiftPauses.reduce(openByteCount) { $0 + ($1.step?.byteCount ?? 0) } }
-    var deadline: Int64? { pauses.compactMap(\.deadline).min() }
+    var deadline: Int64? {
+        let due = pauses.compactMap(\.deadline).min()
+        return lapseMilliseconds.map { min($0, due ?? .max) } ?? due
+    }
 
     func advance(_ change: inout Change) {
         let due = deadline
+        if let lapse = lapseMilliseconds, lapse == due { return lapseStepSlots(at: lapse) }
         guard let pause = run.state.swiftPauses.first(where: { $0.deadline == due }) else {
             invariantBroken("a paused step has the deadline")
         }

@@ -45,8 +45,7 @@ extension SwiftPart {
         run.state.function = FunctionState(function)
         run.state.function?.resumedEpoch = former.resumedEpoch
         run.state.function?.resumeRequestID = former.resumeRequestID
-        // No attempt has begun in a queue, so a slot that has woken the run stays with it.
-        if !former.owner.isQueue { returnStepSlots() }
+        passStepSlots(from: former.owner, to: change.newOwner)
         run.state.function?.lossCount = former.lossCount
         run.swiftMemory.effects.append(.execute(run.id))
     }

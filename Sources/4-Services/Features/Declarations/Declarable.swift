@@ -2,6 +2,7 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages
+import RaftoralModel
 import RaftoralTemporalMessages
 
 /// A limit, a rate or a schedule with its value. Values are compared as text, which is empty for none.
@@ -136,6 +137,20 @@ extension DeclaredLimit {
     fileprivate var command: ExecutionCommand.ConfigureQueue {
         guard isRate else { return running.command(removes: value < 0) }
         return .init(rate: value < 0 ? nil : value, of: taskQueue, isPerKey: perKey)
+    }
+}
+
+extension DeclaredSchedule {
+    func creation(in app: String) -> Temporal.CreateScheduleRequest {
+        let id = "\(app)/\(type)"
+        var action = Temporal.NewWorkflowExecutionInfo(
+            workflowID: id, workflowType: .init(name: type), taskQueue: .init(name: Execution.functionQueue),
+            input: Payload.null.list)
+        if !runKey.isEmpty { action.searchAttributes.setRunKey(Temporal.Payload(runKey: runKey)) }
+        let schedule = Temporal.Schedule(
+            spec: .init(cronString: [cron], timezoneName: timeZone), action: .init(startWorkflow: action),
+            policies: .init(overlapPolicy: skipsOverlap ? .skip : .bufferAll))
+        return .init(scheduleID: id, schedule: schedule)
     }
 }
 

@@ -58,12 +58,16 @@ package final class DeclarationCalls: FeatureCalls {
         guard call.accept(unless: problem) else { return }
         var declared = request.limits.map { Declarable.limit($0) }
         let name = request.namespaceName
-        request.schedules[...].inTurn { [self] bytes, next in
-            guard let one = try? Temporal.CreateScheduleRequest(decoding: bytes),
+        let schedules =
+            request.schedules.map { (try? Temporal.CreateScheduleRequest(decoding: $0), UInt32?.none) }
+            + request.swiftSchedules.map { ($0.creation(in: request.app), max(1, $0.version)) }
+        schedules[...].inTurn { [self] schedule, next in
+            guard let one = schedule.0,
                 one.scheduleID.utf8.starts(with: "\(request.app)/".utf8)
             else { return call.fail(.invalidArgument, "a schedule is malformed, or its id lacks '\(request.app)/'") }
-            ScheduleCalls(workflows: workflows).prepare(one.schedule, id: one.scheduleID, nil, nil, in: name, for: call)
-            {
+            ScheduleCalls(workflows: workflows).prepare(
+                one.schedule, id: one.scheduleID, nil, nil, swiftVersion: schedule.1, in: name, for: call
+            ) {
                 let creation = ExecutionCommand.CreateSchedule(
                     scheduleID: one.scheduleID, definition: $0, policies: $1, state: $2)
                 declared.append(.schedule(id: one.scheduleID, creation))

@@ -128,7 +128,7 @@ struct ScheduleCalls {
     /// Checks the schedule, fills in its defaults, and runs `body` once the group knows its time zone.
     func prepare(
         _ schedule: Temporal.Schedule?, id: String, _ memo: Temporal.Memo?, _ attributes: Temporal.SearchAttributes?,
-        in namespace: String, for call: any ServiceCall,
+        swiftVersion: UInt32? = nil, in namespace: String, for call: any ServiceCall,
         _ body: @escaping (ScheduleDefinition, Temporal.SchedulePolicies, Temporal.ScheduleState) -> Void
     ) {
         guard !id.isEmpty else { return call.fail(.invalidArgument, "ScheduleId is not set on request.") }
@@ -137,6 +137,7 @@ struct ScheduleCalls {
         }
         var definition = ScheduleDefinition(spec: .init(), action: action, memo: memo, searchAttributes: attributes)
         definition.action.taskQueue?.kind = .normal
+        definition.functionVersion = swiftVersion ?? 0
         do throws(SpecProblem) { definition.spec = try (schedule.spec ?? .init()).canonical() } catch {
             return call.fail(.invalidArgument, error.message)
         }
@@ -178,7 +179,9 @@ struct ScheduleCalls {
         definition.action.retryPolicy = start.retryPolicy
         guard action.taskQueue?.name == Execution.functionQueue else { return nil }
         let type = action.workflowType.name
-        guard let version = workflows.hosts.highestVersion(of: type, in: namespace) else {
+        // A host declares its schedules before it announces its code.
+        let declared = definition.functionVersion > 0 ? definition.functionVersion : nil
+        guard let version = workflows.hosts.highestVersion(of: type, in: namespace) ?? declared else {
             return "node \(workflows.node.id) has no Swift workflow '\(type)': check the name, or register it"
         }
         definition.functionVersion = version

@@ -78,6 +78,11 @@ package struct WorkflowService: NamespaceService {
                 + hosts.knownTypes(in: namespace)
             return call.fail(GRPCStatus(.notFound, message), details: .reason(.unknownType))
         }
+        if workflows.declarers?.delaysStart(of: request.type, in: namespace, again: { self.start(call, request) })
+            == true
+        {
+            return
+        }
         if let options = request.options, !accept(options, call) { return }
         var options = request.options
         // At such a level, reuse is the default, and some nodes know no other word for it.

@@ -87,6 +87,13 @@ package struct TemporalService: NamespaceService {
                 begin(start, for: call, completion: completion)
             }
         }
+        if let declarers = workflows.declarers, start.request.taskQueue?.name == Execution.functionQueue,
+            declarers.delaysStart(
+                of: start.request.workflowType.name, in: namespace,
+                again: { begin(start, for: call, completion: completion) })
+        {
+            return
+        }
         guard let start = withFunction(start, call) else { return }
         dispatcher.propose(.start(start), in: namespace, by: call.principal, completion: completion)
     }

@@ -13,13 +13,14 @@ import RaftoralTelemetry
 
 /// Runs `body` with a node in this process, which writes to a logger of swift-log.
 public func withNode<Output>(
-    _ configuration: NodeConfiguration, workflows: any Workflow..., codec: (any PayloadCodec)? = nil,
+    _ configuration: NodeConfiguration, workflows: any Workflow..., app: String? = nil,
+    codec: (any PayloadCodec)? = nil,
     store: (any PayloadStore)? = nil, middleware: [any StepMiddleware] = [],
     adminAddress: HostPort? = nil, security: SecurityFiles = SecurityFiles(),
     logger: Logger = Logger(label: "raftoral"), body: (_ node: RunningNode) async throws -> Output
 ) async throws -> Output {
     try await runNode(
-        configuration, workflows: workflows, codec: codec, store: store, middleware: middleware,
+        configuration, workflows: workflows, app: app, codec: codec, store: store, middleware: middleware,
         adminAddress: adminAddress, security: security,
         log: RaftoralLogger(logger), body: body)
 }
@@ -28,12 +29,14 @@ extension ClusterNode {
     /// A node that writes to a logger of swift-log.
     public convenience init(
         _ configuration: NodeConfiguration, adminAddress: HostPort? = nil, security: SecurityFiles = SecurityFiles(),
-        logger: Logger = Logger(label: "raftoral"), codec: (any PayloadCodec)? = nil, store: (any PayloadStore)? = nil,
+        logger: Logger = Logger(label: "raftoral"), app: String? = nil, codec: (any PayloadCodec)? = nil,
+        store: (any PayloadStore)? = nil,
         middleware: [any StepMiddleware] = [],
         @WorkflowList workflows: () -> [any Workflow]
     ) {
         self.init(
-            configuration, adminAddress: adminAddress, security: security, log: RaftoralLogger(logger), codec: codec,
+            configuration, adminAddress: adminAddress, security: security, log: RaftoralLogger(logger), app: app,
+            codec: codec,
             store: store, middleware: middleware,
             workflows: workflows)
     }

@@ -9,13 +9,14 @@ import RaftoralTelemetry
 
 /// Runs `body` with a worker in this process, which writes to a logger of swift-log.
 public func withWorker<Output>(
-    _ configuration: WorkerConfiguration, workflows: any Workflow..., codec: (any PayloadCodec)? = nil,
+    _ configuration: WorkerConfiguration, workflows: any Workflow..., app: String? = nil,
+    codec: (any PayloadCodec)? = nil,
     store: (any PayloadStore)? = nil, middleware: [any StepMiddleware] = [],
     security: ClientSecurityFiles? = nil, logger: Logger = Logger(label: "raftoral"),
     body: (_ worker: WorkflowWorker) async throws -> Output
 ) async throws -> Output {
     try await WorkflowWorker(
-        configuration, security: security, logger: logger, codec: codec, store: store, middleware: middleware
+        configuration, security: security, logger: logger, app: app, codec: codec, store: store, middleware: middleware
     ) {
         for workflow in workflows { workflow }
     }.serve(during: body)
@@ -25,12 +26,13 @@ extension WorkflowWorker {
     /// A worker that writes to a logger of swift-log.
     public convenience init(
         _ configuration: WorkerConfiguration, security: ClientSecurityFiles? = nil,
-        logger: Logger = Logger(label: "raftoral"), codec: (any PayloadCodec)? = nil, store: (any PayloadStore)? = nil,
+        logger: Logger = Logger(label: "raftoral"), app: String? = nil, codec: (any PayloadCodec)? = nil,
+        store: (any PayloadStore)? = nil,
         middleware: [any StepMiddleware] = [],
         @WorkflowList workflows: () -> [any Workflow]
     ) throws {
         try self.init(
-            configuration, security: security, log: RaftoralLogger(logger), codec: codec, store: store,
+            configuration, security: security, log: RaftoralLogger(logger), app: app, codec: codec, store: store,
             middleware: middleware, workflows: workflows)
     }
 

@@ -4088,10 +4088,15 @@ struct  Raftoral__Engine__StepSlotRequest
    * its place in the queue
    */
   int64_t asked_milliseconds;
+  int64_t granted_milliseconds;
+  /*
+   * has granted it a slot that no worker has taken in time. Without `slot` it waits for a worker
+   */
+  char *lapsed_queue;
 };
 #define RAFTORAL__ENGINE__STEP_SLOT_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__step_slot_request__descriptor) \
-    , 0, 0, 0, 0, NULL, 0 }
+    , 0, 0, 0, 0, NULL, 0, 0, (char *)protobuf_c_empty_string }
 
 
 /*

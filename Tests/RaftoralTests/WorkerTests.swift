@@ -86,7 +86,7 @@ final class WorkerTests: LoopTestCase {
     /// Its first step lasts until `seen` has "go on".
     private static func twoSteps(_ worker: String, _ seen: Happenings, blocks: Bool = false) -> Scripted {
         Scripted { _, context in
-            try await context.step("first") {
+            try await context.step("first", on: .eventLoop) {
                 seen.record("first in \(worker)")
                 if blocks { seen.block(until: "go on") } else if worker == "old" { try await seen.wait(for: "go on") }
             }
@@ -100,7 +100,7 @@ final class WorkerTests: LoopTestCase {
         try withPlainNodes { nodes, plain in
             var configuration = plain
             configuration.lease = .seconds(60)
-            configuration.limits.node.shutdownGraceMilliseconds = 100_000
+            configuration.shutdownGrace = .seconds(100)
             let old = try WorkflowWorker(configuration, log: .silent) { Self.twoSteps("old", seen) }
             let run = try await old.serve { worker in
                 let run = try await worker.start(Scripted.self, 0)
@@ -123,7 +123,7 @@ final class WorkerTests: LoopTestCase {
         let (seen, log) = (Happenings(), Happenings())
         try withPlainNodes { _, plain in
             var configuration = plain
-            configuration.limits.node.shutdownGraceMilliseconds = 0
+            configuration.shutdownGrace = .zero
             let old = try WorkflowWorker(configuration, log: log.logger) { Self.twoSteps("old", seen) }
             let serving = Task { try await old.serve() }
             try await log.wait(for: "this worker takes runs")

@@ -88,7 +88,8 @@ final class Registration {
         let (byteCount, byteCountMax) = (command.encoded().count, context.limits.node.commandByteCountMax)
         // The node would refuse the whole call, with the commands of all other runs.
         guard byteCount <= byteCountMax else {
-            let reason = "the command has \(byteCount) bytes, and may have \(byteCountMax)"
+            let reason =
+                "the command has \(byteCount) bytes, and this worker's node.commandByteCountMax is \(byteCountMax)"
             return completion(ProposalOutcome(.failure(.tooLarge(reason))))
         }
         outbox.add(command, byteCount: byteCount, completion)

@@ -86,7 +86,7 @@ package final class RemoteRuntime {
     }
 
     /// Begins no further attempt, lets open steps finish, and hands the runs on. Steps that are still open a second before the end of
-    /// `NodeLimits.shutdownGraceMilliseconds` are cancelled.
+    /// `WorkerOptions.shutdownGrace` are cancelled.
     package func stop(_ completion: @escaping () -> Void) {
         didStart(nil)
         stopCompletions.append(completion)
@@ -94,8 +94,8 @@ package final class RemoteRuntime {
         case .new, .starting, .ended: abandon()
         case .finishing, .closing: break
         case .running:
-            let grace = context.limits.node.shutdownGraceMilliseconds
-            let time = Nanoseconds.milliseconds(grace - min(grace, Self.closingMilliseconds))
+            let grace = context.options.shutdownGrace
+            let time = grace - min(grace, .milliseconds(Self.closingMilliseconds))
             phase = .finishing(deadline: context.clock.schedule(after: time) { [weak self] in self?.close() })
             context.isStopping = true
             for session in sessions { session.beginStop() }

@@ -9,6 +9,7 @@ package struct WorkerOptions: Sendable {
     package var leaseMilliseconds: UInt32 = 4_000
     /// For how long a worker tries to reach the cluster at its start. Nil: for ever.
     package var startTimeout: Nanoseconds?
+    package var shutdownGrace = Nanoseconds.seconds(5)
     package var identity = ""
     package var host = ""
     package var processID = ""

@@ -20,8 +20,10 @@ public struct WorkerConfiguration: Sendable {
     public var lease = Duration.seconds(4)
     /// For how long the worker tries to reach the cluster at its start. Nil: for ever, as it does once it has started.
     public var startTimeout: Duration? = .seconds(60)
-    /// The worker holds `workflow.executingRunCountMax` runs and `workflow.cacheByteCountMax` bytes of each shard, and a stop takes at
-    /// most `node.shutdownGraceMilliseconds`. The cluster's limits of values and histories apply.
+    /// The longest time that a stop takes. Steps that still run a second before its end are cancelled, and repeated elsewhere.
+    public var shutdownGrace = Duration.seconds(25)
+    /// The worker holds `workflow.executingRunCountMax` runs and `workflow.cacheByteCountMax` bytes of each shard. The cluster's
+    /// limits of values and histories apply.
     public var limits = Limits()
 
     public init(peers: [HostPort], namespace: String = defaultNamespace) {
@@ -42,6 +44,7 @@ public struct WorkerConfiguration: Sendable {
         var options = WorkerOptions()
         options.leaseMilliseconds = UInt32(lease.nanoseconds / .milliseconds(1))
         options.startTimeout = startTimeout?.nanoseconds
+        options.shutdownGrace = shutdownGrace.nanoseconds
         options.host = Self.hostName
         options.processID = "\(getpid())"
         options.identity = identity.isEmpty ? "\(options.processID)@\(options.host)" : identity

@@ -209,7 +209,7 @@ final class CommandCoverageTests: XCTestCase {
     }
 
     /// Returns the fields of the message's `oneof` without their underscores, such as `ExecutionCommand.resetpiece`.
-    private static func cases(of message: String) throws -> [String] {
+    static func cases(of message: String) throws -> [String] {
         let folder = URL(fileURLWithPath: #filePath + "/../../../proto").standardized.path
         let text = try FileManager.default.subpathsOfDirectory(atPath: folder).filter { $0.hasSuffix(".proto") }
             .map { try String(contentsOfFile: folder + "/" + $0, encoding: .utf8) }.joined()

@@ -251,7 +251,7 @@ def test_reflection_describes_every_service(node):
         "raftoral.RaftService", "raftoral.WorkflowService", "raftoral.VariableService", "raftoral.ClusterService", "raftoral.ShardListService",
         "raftoral.ShardJobService", "raftoral.StepService", "raftoral.ObjectService", "raftoral.TimelineService",
         "raftoral.DiagnosisService", "raftoral.SignInService", "raftoral.ImportService", "raftoral.ExportService",
-        "raftoral.RepairService", "raftoral.GroupService",
+        "raftoral.RepairService", "raftoral.GroupService", "raftoral.OwnerService",
         "raftoral.MessageService",
         "raftoral.ShardTransferService",
         "grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection", "grpc.reflection.v1alpha.ServerReflection",

@@ -61,12 +61,14 @@ extension ExecutionMachine {
                 }
             }
             if let run { change.allow(affordable(receivers(of: command, run), beside: run, lookUp)) }
+            if let run, run.call.isOne { objects.enter(Target(command), run, &change) }
             result = try swiftCommands.perform(
                 rules.knowsAllFields ? command : rules.withoutNewFields(command), &change)
         } catch {
             result = .refused(error)
         }
         deliveries.deliver(&change)
+        if rules.hasSwiftObjects { objects.grantFreedKeys(&change) }
         return (result, change.effects)
     }
 

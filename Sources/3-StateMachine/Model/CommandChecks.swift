@@ -41,10 +41,25 @@ extension WorkflowLimits {
         try require(failure: end.failure)
     }
 
+    package func checkValues(of delegation: Command.Delegation) throws(CommandRejection) {
+        try require(payload: delegation.input)
+        try require(header: delegation.header)
+        try require(.payloadByteCount, delegation.arguments.reduce(0) { $0 + $1.byteCount }, max: payloadByteCountMax)
+        try require(.payloadByteCount, delegation.salt?.byteCount ?? 0, max: Self.runHeaderByteCountMax)
+    }
+
+    /// The header of a Swift workflow's child or next run. It names the objects whose keys the waiting ancestors hold.
+    private static let runHeaderByteCountMax = 64 << 10
+
+    private func require(header: [UInt8]) throws(CommandRejection) {
+        try require(.payloadByteCount, header.count, max: Self.runHeaderByteCountMax)
+    }
+
     package func check(_ next: NextRun) throws(CommandRejection) {
         try require(identifier: next.type, "workflow type of the next run")
         try require(payload: next.input)
         try require(.identifierByteCount, next.runKey.utf8.count, max: identifierByteCountMax)
+        try require(header: next.header)
         if next.version == 0 { throw .invalid("the next run has the version 0; versions begin with 1") }
     }
 

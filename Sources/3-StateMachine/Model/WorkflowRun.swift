@@ -369,6 +369,8 @@ extension WorkflowRun {
         droppedRecordCount += records.count
         for record in records where record.isValue { lastValues[record.key] = record }
         records = []
+        objects.arguments = []
+        objects.state = nil
         inbox = RunInbox()
     }
 }

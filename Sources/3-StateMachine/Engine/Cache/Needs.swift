@@ -112,6 +112,7 @@ extension ExecutionMachine {
             return
         }
         _ = affordable(receivers(of: command, run), beside: run) { need($0, at: time, &needs) }
+        for name in objects.companions(of: .none, run, in: namespace) { need(name, at: time, &needs) }
     }
 
     @discardableResult
@@ -127,6 +128,7 @@ extension ExecutionMachine {
         case .end: run.outbox.receiversOfEnd
         case .delegation(let child) where !child.workflowID.isEmpty:
             [.newest(run.state.namespace, UTF8Key(child.workflowID))]
+                + (rules.hasSwiftObjects ? run.outbox.state(forCall: child.workflowID) : [])
         case .start, .checkpoint, .timerStart, .timerFire, .signalWait, .delegation, .updateVerdict, .ownerChange,
             .stall, .emittedBatch, .variablePut, .variableCompareAndSwap, .variableDelete, .settings, .execution:
             []

@@ -18,8 +18,13 @@ extension RunStarts {
 
     /// The origin of all keys of a new Swift run, which gets the seed without asking. Nil: they follow from the run's UUID.
     func seededOrigin(of start: ExecutionCommand.Start, after last: Execution?) -> Origin? {
-        guard engine.rules.seedsKeys, start.function != nil, let seed = seed(of: start, after: last) else { return nil }
+        guard engine.rules.seedsKeys, start.function != nil else { return nil }
         let request = start.request
+        // A restore may lose a run's call, and the run then makes it again.
+        if engine.objects.isCall(request), let keys = HeaderFields(request.header)[HeaderFields.keysName] {
+            return Origin(runID: uuid(from: keys), end: StepKeys.Origin.lastEnd, keepsListed: true)
+        }
+        guard let seed = seed(of: start, after: last) else { return nil }
         let digest = RequestDigest(names: [request.workflowType.name], payloads: request.input[...])
         let name = uuid(from: "\(seed) \(digest.name) \(digest.input) \(request.workflowID)")
         return Origin(runID: name, end: StepKeys.Origin.lastEnd, keepsListed: true)

@@ -148,7 +148,7 @@ package struct OutboxPart: RunPart {
     }
 
     /// With the state, a call gets a free key at once, or waits for the release of a held one.
-    private func state(forCall id: String) -> [RunName] {
+    func state(forCall id: String) -> [RunName] {
         guard let objectID = ObjectID.text(ofCall: id) else { return [] }
         return [.state(of: objectID, in: run.state.namespace)]
     }

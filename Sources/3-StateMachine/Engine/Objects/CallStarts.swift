@@ -6,7 +6,7 @@ import RaftoralTemporalMessages
 extension ObjectKeys {
     func isCall(_ request: Temporal.StartWorkflowExecutionRequest) -> Bool {
         ObjectID.isCall(request.workflowID, type: request.workflowType.name) && engine.scope.hasObjects
-            && request.taskQueue.name != Execution.functionQueue
+            && (request.taskQueue.name != Execution.functionQueue || engine.rules.hasSwiftObjects)
     }
 
     /// Refuses what a call cannot have. Returns the result of a start whose id exists, or nil if the start continues as any other.

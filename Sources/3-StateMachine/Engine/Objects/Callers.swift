@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngineMessages
+import RaftoralModel
 import RaftoralTemporalMessages
 
 extension Execution { package var calling: CallerPart { CallerPart(run: self) } }
@@ -69,8 +70,10 @@ package struct CallerPart: RunPart {
         }
     }
 
-    /// - Parameter control: of the start of a call. Our SDKs put the id of the operation there.
-    package static func isCompensation(control: String) -> Bool { control.hasPrefix("undo ") }
+    /// - Parameter control: of the start of a call. Our SDKs put the id of the operation there, and Swift runs their marks.
+    package static func isCompensation(control: String) -> Bool {
+        control.hasPrefix("undo ") || HistoryEvent.traits(of: control).contains(.isCompensation)
+    }
 
     /// Nil for a call, which a reset of its parent joins instead of starting it again.
     private var noticeForParent: ParentExecution? {

@@ -122,7 +122,7 @@ package struct CallPart: RunPart {
     func replay(_ past: PastEvent) {
         switch past.attributes {
         case .workflowExecutionStartedEventAttributes(let start):
-            guard !run.state.isOfSwift, let objectID = try? run.request.calledObject() else { return }
+            guard let objectID = try? run.request.calledObject() else { return }
             let delay = start.firstWorkflowTaskBackoff.milliseconds
             run.state.objectCall = ObjectCall(
                 objectID: objectID, phase: delay > 0 ? .delayed : .waiting,
@@ -152,7 +152,7 @@ package struct CallPart: RunPart {
             throw .precondition("\(name) while another call holds its key: try again when the key is free")
         }
         if !call.hasReadState(of: change) || call.phase != .granted {
-            guard !next.state.hasCompletedTask else {
+            guard !next.keepsWork else {
                 throw .precondition(
                     "\(name) to this event, because the state has changed since the call read it: reset it with --to first-task"
                 )

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngineMessages
+import RaftoralMessages
 import RaftoralTemporalMessages
 
 // What an operator does to a key. Each command names the version that the operator has seen.
@@ -75,9 +76,8 @@ extension ExecutionCommand.CorrectObject: EngineCommand {
 }
 
 extension CallPart {
-    /// Only a completed task can act on the state that the call has read.
     package var obstacleToCorrection: String? {
-        guard let objectID, run.state.hasCompletedTask else { return nil }
+        guard let objectID, hasBegun else { return nil }
         return "a call holds \(ObjectID.title(of: objectID)), and has begun with its state: "
             + "wait for that call, or terminate it. 'raftoral object describe' shows it"
     }
@@ -87,6 +87,10 @@ extension CallPart {
         run.workflowTask.revoke(because: "an operator has corrected the state", &change)
         run.state.objectCall?.readVersion = state.version
         run.record(Self.grant(of: state), &change)
+        guard let function = run.function else { return }
+        let again = Command.OwnerChange(
+            run: run.id, newOwner: function.owner, newOwnerIncarnation: function.ownerIncarnation, isUnexecuted: true)
+        run.swift.changeOwner(again, change.rules)
     }
 }
 

@@ -89,9 +89,17 @@ extension Rules {
             checkpoint.undoneKey = ""
             if !isLevel9 { checkpoint.begunCount = 0 }
             return .checkpoint(checkpoint)
+        case .end(var end) where !isLevel11:
+            end.state = nil
+            end.clearsState = false
+            end.next?.header = []
+            return .end(end)
         case .delegation(var delegation) where !isLevel11:
             delegation.isCancellation = false
             delegation.runKey = ""
+            delegation.header = []
+            delegation.arguments = []
+            delegation.salt = nil
             if isLevel10 { return .delegation(delegation) }
             delegation.options = nil
             delegation.onMaxAttempts = ""

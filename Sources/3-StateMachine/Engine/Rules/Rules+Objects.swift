@@ -6,4 +6,6 @@ extension Rules {
     var limitsValueDepth: Bool { isLevel11 }
     /// The state of a call has the name of its method. Before: only its first event had.
     var notesMethods: Bool { isLevel11 }
+    /// A start of a Swift run can be a call. Before: it began an ordinary workflow, whatever its id.
+    package var hasSwiftObjects: Bool { isLevel11 }
 }

@@ -17,6 +17,9 @@ package struct HeaderFields {
         entries.last { $0.text(MapEntryField.key) == name }?.bytes(MapEntryField.value)
     }
 
+    /// Of a Swift run's compensating call: the workflow id of the call that it undoes.
+    package var undoneCallID: String? { payload(SDKName.undoesHeader).flatMap(ValueText.string) }
+
     func hasName(withPrefix prefix: String) -> Bool {
         entries.contains { $0.bytes(MapEntryField.key).starts(with: prefix.utf8) }
     }

@@ -21,13 +21,13 @@ extension SwiftCommands {
         if try function.known(record) != nil { return .alreadyRecorded }
         if delegation.isSignal || delegation.isCancellation {
             let limits = change.limits
-            try limits.require(
-                .identifierByteCount, delegation.workflowID.utf8.count, max: limits.identifierByteCountMax)
+            let byteCountMax = function.allowsLongID(delegation.workflowID) ? .max : limits.identifierByteCountMax
+            try limits.require(.identifierByteCount, delegation.workflowID.utf8.count, max: byteCountMax)
         } else if delegation.taskQueue.isEmpty {
             throw .invalid("the task queue of \"\(delegation.key)\" is empty")
         }
         try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))
-        try change.limits.require(payload: delegation.input)
+        try change.limits.checkValues(of: delegation)
         if record.kind == .child, !engine.rules.readsStore {
             try change.limits.require(.runningCount, engine.runningCount + 1, max: change.limits.runningCountMax)
         }
@@ -44,6 +44,7 @@ extension SwiftCommands {
         if let problem = run.commands.problem(in: [command], change) { throw .invalid(problem.reason) }
         engine.update(run, &change) { run, change in
             var outcome = CommandOutcome()
+            if let salt = delegation.salt { run.swift.keep(salt: salt) }
             run.commands.apply(command, 0, &outcome, &change)
             if delegation.version > 0 {
                 let child = FunctionState(
@@ -80,7 +81,7 @@ extension Temporal.Command {
     ///   - cancelsAwaited: the end of the run cancels a child that it awaits, and does not terminate it.
     fileprivate init(_ delegation: Command.Delegation, named id: String, cancelsAwaited: Bool) {
         let queue = Temporal.TaskQueue(name: delegation.taskQueue, kind: .normal)
-        let input = delegation.input?.list ?? []
+        let input = (delegation.input?.list ?? []) + delegation.arguments.flatMap(\.list)
         if delegation.isCancellation {
             self.init(
                 commandType: .requestCancelExternalWorkflowExecution,
@@ -104,7 +105,7 @@ extension Temporal.Command {
                     .init(
                         workflowID: delegation.workflowID, workflowType: .init(name: delegation.type), taskQueue: queue,
                         input: input, parentClosePolicy: delegation.parentClosePolicy(cancelsAwaited: cancelsAwaited),
-                        control: id)))
+                        control: id, header: delegation.header)))
             return
         }
         func duration(_ milliseconds: UInt64) -> Temporal.Duration {
@@ -147,10 +148,11 @@ extension SwiftPart {
     /// The event of a refused start does not say whether the other workflow of the id still runs.
     func failure(of end: DelegationEnd) -> String {
         guard end.isDuplicate,
-            case .startChildWorkflowExecutionInitiatedEventAttributes(let child)? = run.history[end.startEventID],
-            child.workflowIDReusePolicy == .rejectDuplicate || child.workflowIDReusePolicy == .allowDuplicateFailedOnly
+            case .startChildWorkflowExecutionInitiatedEventAttributes(let child)? = run.history[end.startEventID]
         else { return end.failure }
-        return end.failure + ", or has ended and `idReuse` forbids another"
+        if endsSafely, ObjectID.isCall(child.workflowID, type: child.workflowType.name) { return RunObjects.usedIDFailure }
+        let limitsReuse = [.rejectDuplicate, .allowDuplicateFailedOnly].contains(child.workflowIDReusePolicy)
+        return end.failure + (limitsReuse ? ", or has ended and `idReuse` forbids another" : "")
     }
 
     /// The position in the code that waits for this end.

@@ -188,6 +188,9 @@ extension HistoryEvent {
         return numbers(in: Array(id.prefix { $0 != UInt8(ascii: "/") })).first.map { UInt32(clamping: $0) }
     }
 
+    /// Of the activity or the awaited child that has this name.
+    static func traits(of eventID: String) -> CallTraits { Self(.child, named: eventID, 0, 0)?.call.traits ?? [] }
+
     /// Whole numbers, whatever stands between them.
     private static func numbers(in text: [UInt8]) -> [UInt64] {
         text.split { !(UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) }.compactMap {

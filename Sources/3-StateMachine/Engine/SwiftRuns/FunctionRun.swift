@@ -76,6 +76,7 @@ package struct SwiftPart: RunPart {
             }
             begun.namesCalls = asked.namesCalls
             begun.followsContract = asked.followsContract
+            begun.objects = objects(of: start)
             begun.unexecutedEpoch = asked.unexecutedEpoch
             begun.epoch = asked.epoch
             begun.stalled = asked.stalled
@@ -106,6 +107,8 @@ package struct SwiftPart: RunPart {
         case .workflowExecutionSignaledEventAttributes(let signal)
         where asked.followsContract && signal.signalName == StreamBatch.name:
             run.swiftMemory.streams.follow(signal.input, at: index)
+        case .workflowExecutionSignaledEventAttributes(let signal) where run.call.refuses(signal: signal.signalName):
+            run.function?.takeKey(with: Payload(list: signal.input))
         case .workflowExecutionSignaledEventAttributes(let signal):
             let value = Payload(list: signal.input) ?? .null
             let position = run.function?.receive(signal.signalName, value, index: index, timeMilliseconds: time)
@@ -210,7 +213,11 @@ package struct SwiftPart: RunPart {
 
     func end(_ end: Command.End, _ change: inout Change) {
         switch end.status {
-        case .completed: run.chain.end(with: end.result?.list ?? [], 0, change)
+        case .completed:
+            if let failure = run.call.willComplete(end, change) {
+                return run.chain.end(after: failure.encoded(), 0, change)
+            }
+            run.chain.end(with: end.result?.list ?? [], 0, change)
         case .cancelled:
             let details = Payload(encoding: "", data: Array(end.failure.utf8)).list
             run.chain.endAsCancelled(details: details, 0, change)
@@ -259,6 +266,10 @@ extension FunctionState {
             keyOrigins: run.keyOrigins.map {
                 Origin(runID: $0.name, end: $0.end, keyNumbers: $0.keyNumbers.ordered(), keepsListed: $0.keepsListed)
             }, namesCalls: run.namesCalls, unexecutedEpoch: run.unexecutedEpoch, followsContract: run.followsContract)
+        if let salt = run.objects.salt {
+            callSalt = salt.list
+            saltedKeys = run.objects.base
+        }
     }
 
     /// The state of the next run, which the same owner begins.

@@ -91,6 +91,9 @@ struct SwiftCommands {
             }
             let next = engine.rules.obeysAllFields && end.status == .completed ? end.next : nil
             if let next { try change.limits.check(next) }
+            if next != nil, run.call.isOne {
+                throw .invalid("a call of an object cannot continue as new: start another call")
+            }
             engine.update(run, &change) { run, change in
                 if let next { run.swift.continueAsNew(next, &change) } else { run.swift.end(end, &change) }
             }
@@ -131,6 +134,9 @@ struct SwiftCommands {
         try limits.check(start)
         if engine.scope.record.isDeprecated {
             throw .invalid("the namespace '\(engine.scope.name)' is deprecated, and starts no workflow")
+        }
+        if engine.rules.hasSwiftObjects, engine.scope.hasObjects, ObjectID.isCall(start.workflowID, type: start.type) {
+            throw .invalid("'\(start.workflowID)' is the id of a call of an object: call its method, or choose another id")
         }
         let last = engine.lookUp(workflowID: start.workflowID)
         let mayRepeat = last != nil && engine.rules.runsIDsOnce

@@ -19,6 +19,8 @@ extension SwiftPart {
 
     func pass(toReset next: ResetRun, _: borrowing Change) {
         next.state.function = run.state.function?.successor
+        // The newest run may have made one.
+        if run.function?.objects.salt == nil { next.state.function?.callSalt = [] }
         if let function = run.state.function, function.namesCalls {
             next.state.function?.keyOrigins = function.keyOrigins + [origin(for: next)]
             return
@@ -45,6 +47,8 @@ extension SwiftPart {
     func obstacle(to _: Move) -> Move.Obstacle? {
         run.isSwiftWorkflow ? .lasting("is a Swift workflow, which cannot move: let it end") : nil
     }
+
+    func pass(toNextRun next: inout ExecutionState, _: borrowing Change) { passSalt(to: &next) }
 
     /// The owner replays the checkpoints.
     func replay(_: PastEvent) {}

@@ -38,7 +38,7 @@ struct DelayedCalls: Sendable {
             SELECT run, run_id, history_bytes, count(*) OVER () FROM run_states
             INDEXED BY \(isKeySmaller ? "states_by_workflow" : "states_by_type")
             WHERE \(ofKey) AND type = ?3 AND closed_ms = \(RunTables.openMilliseconds) AND execution_ms > started_ms
-            AND queue != '\(Execution.functionQueue)' AND run NOT IN (
+            AND run NOT IN (
                 SELECT run FROM run_tasks WHERE namespace = ?1 AND queue = '' AND kind = \(Objects.placeKind) AND priority = 0
                 AND fairness_key = ?4)
             ORDER BY execution_ms, run LIMIT ?5

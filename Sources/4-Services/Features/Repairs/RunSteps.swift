@@ -256,16 +256,17 @@ struct RunSteps {
             }
         case .startChildWorkflowExecutionInitiatedEventAttributes(let step):
             add(.child, step.workflowType.name, step.workflowID, id)
-            let (title, undoneKey) = (RunTitle(step), step.undoneEventID.flatMap { self[$0] }?.key)
+            let (title, isOfFunction) = (RunTitle(step), isOfFunction)
+            let undoneKey = step.undoneEventID.flatMap { self[$0] }?.key ?? HeaderFields(step.header).undoneCallID
             change(id) {
                 $0.ownTitle = title.isOrdinary ? "" : title.isBatch ? title.name : title.text
                 $0.isSwiftChild = step.taskQueue?.name == Execution.functionQueue
                 $0.isCancelledByEnd = step.parentClosePolicy == .requestCancel
-                $0.isCall = ObjectID.isCall(step.workflowID, type: step.workflowType.name) && !$0.isSwiftChild
+                $0.isCall = ObjectID.isCall(step.workflowID, type: step.workflowType.name)
                 $0.isUndoingCall = $0.isCall && CallerPart.isCompensation(control: step.control)
                 if $0.isUndoingCall { $0.undoneKey = undoneKey ?? "" }
                 guard !$0.isCall else { return }
-                $0.inheritsKeys = HeaderFields(step.header)[HeaderFields.keysName] != nil
+                $0.inheritsKeys = HeaderFields(step.header)[HeaderFields.keysName] != nil && (isOfFunction || !$0.isSwiftChild)
                 $0.hasSingleUseID = step.workflowIDReusePolicy == .rejectDuplicate
             }
         case .nexusOperationScheduledEventAttributes(let step):

@@ -114,13 +114,17 @@ final class TimelineWork {
         let kind: TimelineKind = title.object != nil ? .call : source.isBatch ? .item : .child
         var entry = TimelineEntry(kind, title.text(with: child.input), name: title.name, .running)
         entry.workflowID = child.workflowID
-        entry.setStepID(record?.call.id ?? "")
+        if title.object == nil { entry.setStepID(record?.call.id ?? "") }
         entry.add(note: ValueText.line(summary))
         if let object = title.object {
             entry.objectClass = object.className
             entry.objectKey = object.key
             entry.isCompensation = CallerPart.isCompensation(control: child.control)
-            if entry.isCompensation { entry.undoesEventID = header[SDKName.undoesHeader].flatMap { Int64($0) } ?? 0 }
+            if entry.isCompensation {
+                entry.undoesEventID = child.undoneEventID ?? header.undoneCallID.flatMap { steps[UTF8Key($0)] } ?? 0
+            } else if record != nil {
+                steps[UTF8Key(child.workflowID)] = rows.eventID
+            }
         }
         if let delay = header[SDKName.delayHeader].flatMap({ Int64($0) }), delay > 0 {
             entry.dueMilliseconds = rows.milliseconds.saturatingSum(delay)

@@ -241,7 +241,8 @@ extension Execution {
             namesCalls: whole?.namesCalls == true, openSteps: whole?.openCheckpoints ?? [],
             isRepaired: whole?.isRepaired == true, followsContract: whole?.followsContract == true,
             eventCount: UInt64(clamping: isRunning ? lastingEventCount : state.eventCount),
-            resetRunUUID: state.resetRunID)
+            resetRunUUID: state.resetRunID,
+            objects: whole?.followsContract == true ? whole?.objects : nil)
     }
 
     /// With the names of its cancelled steps that may have acted.

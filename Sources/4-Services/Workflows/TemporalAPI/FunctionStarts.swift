@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralModel
@@ -11,7 +12,13 @@ extension TemporalService {
     /// Names the function when one is asked for. Nil: the call has failed.
     func withFunction(_ start: ExecutionCommand.Start, _ call: any ServiceCall) -> ExecutionCommand.Start? {
         guard start.request.taskQueue?.name == Execution.functionQueue else { return start }
-        guard start.request.workflowID.utf8.count <= node.limits.workflow.identifierByteCountMax else {
+        let id = start.request.workflowID
+        let isCall = ObjectID.isCall(id, type: start.request.workflowType.name)
+        guard !isCall || workflows.engine.rules.hasSwiftObjects else {
+            call.fail(.failedPrecondition, "objects in Swift need the newest protocol level: upgrade all nodes")
+            return nil
+        }
+        guard isCall || id.utf8.count <= node.limits.workflow.identifierByteCountMax else {
             call.fail(.invalidArgument, "WorkflowId length exceeds limit.")
             return nil
         }

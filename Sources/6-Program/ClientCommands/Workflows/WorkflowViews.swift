@@ -1,3 +1,4 @@
+import FoundationEssentials
 import RaftoralBase
 import RaftoralMessages
 import RaftoralModel
@@ -105,6 +106,8 @@ struct WorkflowView: Encodable {
     var openSteps: [Checkpoint]?
     var namesCalls: Bool?
     var followsContract: Bool?
+    /// `RunObjects` in Base64, for replays. Only a call and a run that has made one need it.
+    var objects: String?
     var isRepaired: Bool?
     var pendingActivities: [PendingActivityView]
     var calls: [CallView]
@@ -136,6 +139,7 @@ struct WorkflowView: Encodable {
         openSteps = answer.openSteps.isEmpty ? nil : answer.openSteps.map(Checkpoint.init)
         namesCalls = answer.namesCalls ? true : nil
         followsContract = answer.followsContract ? true : nil
+        objects = answer.objects.flatMap { $0.hasKey || $0.salt != nil ? Data($0.encoded()).base64EncodedString() : nil }
         isRepaired = answer.isRepaired ? true : nil
     }
 }
@@ -158,7 +162,7 @@ extension DescribeWorkflowResponse {
     /// The input of a run without arguments is empty.
     var arguments: [Payload] {
         guard let input, !input.data.isEmpty || !furtherArguments.isEmpty else { return [] }
-        return [input] + furtherArguments
+        return [input] + furtherArguments + (objects?.arguments ?? [])
     }
 }
 

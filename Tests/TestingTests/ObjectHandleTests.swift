@@ -43,11 +43,16 @@ final class ObjectHandleTests: XCTestCase {
             expect(try await call.result(), is: 12)
 
             let own = cluster.object("Account", key: "a/b", taskQueue: "bank")
-            expect(try await own.call("set", 99, returning: Int.self, id: "pay"), is: 12)
+            expect(try await own.call("set", true, 12, returning: Int.self, id: "pay"), is: 12)
+            await expectFailure("another method or input") {
+                try await own.call("set", 99, returning: Int.self, id: "pay")
+            }
             expect(try await own.read(as: Int.self), is: 12)
             try await late.cancel()
             await expectFailure("cancel") { try await late.result() }
-            await expectFailure("non-empty ID") { try await own.call("set", 1, returning: Int.self, id: "") }
+            await expectFailure("the id of a call is invalid") {
+                try await own.call("set", 1, returning: Int.self, id: "")
+            }
             let absent = client.namespace("absent").object("Account", key: "a/b", taskQueue: "bank")
             await expectFailure("absent") { try await absent.read(as: Int.self) }
             await client.close()

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralCoreMessages
+import RaftoralCoreTemporalMessages
 
 extension RunObjects {
     /// The failure of a call whose id another request has. Histories are read with it, and the runtime compares it.
@@ -24,10 +25,26 @@ extension ObjectID {
         return "would have \(count) bytes, and may have \(objectStateByteCountMax): divide it among several keys"
     }
 
+    /// Also takes a whole workflow id, because handles and errors show that.
+    package func workflowID(ofCallOrWhole id: String) -> String {
+        id.utf8.starts(with: workflowID(ofCall: "").utf8) ? id : workflowID(ofCall: id)
+    }
+
     /// Whether it has the form of a call's id, which may be longer than the ids of Swift workflows.
     package static func isLongID(_ workflowID: String) -> Bool {
         workflowID.utf8.count <= wholeIDByteCountMax && text(ofCall: workflowID) != nil
     }
+}
+
+extension ReadObjectRequest {
+    package init(_ object: ObjectID, in namespace: String) {
+        self.init(namespace: namespace, objectClass: object.className, key: object.key)
+    }
+}
+
+extension ReadObjectResponse {
+    /// Nil: the key has no state.
+    package var payload: Payload? { state.map { Payload(Temporal.Payload(metadata: $0.metadata, data: $0.data)) } }
 }
 
 extension WorkflowRun {

@@ -76,6 +76,13 @@ final class Registration {
             self.map { $0.leaving.contains(id) || $0.runs[id]?.conditions.isFrozen != false } ?? true
         }
         runtime.awaitsRelease = { [runs] in runs[$0]?.conditions.awaitsRelease != false }
+        runtime.objects = ObjectAccess(environment) { [context] _, object in
+            try await context.channel.call(
+                ObjectServicePath.readObject, ReadObjectRequest(object, in: context.namespace), ReadObjectResponse.self,
+                kind: .read,
+                timeout: ObjectAccess.readTimeout
+            ).payload
+        }
         runtime.onTrouble = { [weak self] in self?.report($2, at: $1, of: $0) }
         runtime.onOnlyWaits = { [weak self] in self?.didRest($0) }
         runtime.onVacated = { [weak self] in self?.release($0, isParked: true) }

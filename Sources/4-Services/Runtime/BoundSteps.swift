@@ -14,6 +14,8 @@ final class Compensation: Sendable {
     /// The step was cancelled without a result, so the code takes it for one that has not acted. Used on the loop only.
     nonisolated(unsafe) fileprivate(set) var isAbandoned = false
 
+    init(_ body: (@Sendable () async throws -> Void)? = nil) { self.body.exchange(body) }
+
     func runOnce() async throws { try await body.exchange(nil)?() }
 }
 

@@ -68,6 +68,8 @@ extension RunExecution {
                 return .checkpoint(checkpoint)
             case .delegation(var delegation):
                 delegation.input = try delegation.input.map(codec.stored)
+                delegation.arguments = try delegation.arguments.map(codec.stored)
+                delegation.salt = try delegation.salt.map(codec.stored)
                 if let memo = delegation.options?.memo { delegation.options?.memo = try memo.mapValues(codec.stored) }
                 return .delegation(delegation)
             case .updateVerdict(var verdict):
@@ -78,6 +80,7 @@ extension RunExecution {
                 let input = try end.next?.input.map(codec.stored)
                 end.next?.input = input
                 end.result = try end.result.map(codec.stored)
+                end.state = try end.state.map(codec.stored)
                 end.failure = try stored(failureOfRun: end.failure)
                 return .end(end)
             case .start, .timerStart, .timerFire, .signalWait, .ownerChange, .stall, .variablePut,

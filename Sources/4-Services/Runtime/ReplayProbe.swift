@@ -141,6 +141,7 @@ extension WorkflowRun {
         copy.namesCalls = namesCalls
         copy.followsContract = followsContract
         copy.keyOrigins = keyOrigins
+        copy.objects = objects
         copy.cancelIndex = cancelIndex
         copy.cancelReason = cancelReason
         copy.openSteps = openSteps

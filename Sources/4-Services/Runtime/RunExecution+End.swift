@@ -38,6 +38,7 @@ extension RunExecution {
         guard mayEnd() else { return }
         var next = asked
         next.unreadPositions = messageWaits.unreadPositions
+        if run.format.callsObjects { next.header = header(keys: nextKeys(for: "next run"), isAwaited: true) }
         conclude(.completed, nil, failure: "", next: next)
         cancelTasks()
     }

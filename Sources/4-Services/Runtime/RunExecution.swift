@@ -76,6 +76,7 @@ final class RunExecution {
     var lastStep: (position: UInt32, keyNumber: UInt64)?
     var hasSagas = false
     var openWork = OpenWork()
+    var objects = ObjectWork()
     /// Compensations that have failed for good, and of which no error has told.
     var failedCompensations: [StepFailed] = []
     /// The reasons to need no execution slot: a pause, and the waits of its steps for the ends of other runs.
@@ -137,6 +138,7 @@ final class RunExecution {
         executor.execution = self
         beginSpan()
         if let mistake = definition.mistake { runtime.onMisuse?(id, mistake) }
+        if loadsArgument(then: { [self] in launch(with: $0 ? run.input : nil) }) { return }
         guard isInStore(run.input) else { return launch(with: run.input) }
         load(run.input) { [self] in launch(with: try? $0?.get()) }
     }
@@ -462,8 +464,12 @@ final class RunExecution {
     func conclude(
         _ status: WorkflowStatus, _ result: Payload?, failure: String, next: NextRun? = nil, isFinal: Bool = false
     ) {
-        let end = Command.End(
+        var end = Command.End(
             run: id, epoch: epoch, status: status, result: result, failure: failure, next: next, isFinal: isFinal)
+        if status == .completed {
+            end.state = objects.newState
+            end.clearsState = objects.newState == nil && objects.clearedState != nil
+        }
         guard let command = encoded(.end(end)) else { return }
         state = .concluding
         endSpan(outcome: next == nil ? status.description : "continued", failure: status == .failed ? failure : nil)

@@ -26,6 +26,9 @@ public final class WorkflowSaga: Sendable {
     /// Attempts that have timed out, and whose bodies may still act.
     nonisolated(unsafe) private(set) var leftAttempts: [TimedAttempt] = []
 
+    /// The workflow id of its last call of each object.
+    nonisolated(unsafe) var lastCalls: [UTF8Key: String] = [:]
+
     fileprivate init(_ context: WorkflowContext) { self.context = context }
 
     /// The positions of the activities, children and signals that the body has asked for.

@@ -121,13 +121,18 @@ extension WorkflowContext {
         ofChild type: String, version: UInt32, on queue: String = WorkflowContext.swiftQueue, _ payload: Payload,
         id: String, _ options: RunOptions?, _ parentEnd: ParentEnd = .unspecified, key: String = ""
     ) async throws -> HistoryEvent {
-        try await awaited(Call(parentEnd == .unspecified ? .child : .childStart, id)) { run, epoch, claim in
+        var header: [UInt8] = []
+        if let execution = ownExecution, execution.run.format.callsObjects {
+            header = execution.header(
+                keys: execution.nextKeys(for: "child \(id)"), isAwaited: parentEnd == .unspecified)
+        }
+        return try await awaited(Call(parentEnd == .unspecified ? .child : .childStart, id)) { run, epoch, claim in
             .delegation(
                 .init(
                     run: run, epoch: epoch, position: claim.position, key: id, workflowID: id, type: type,
                     version: version,
                     taskQueue: queue, input: payload, parentEnd: parentEnd, call: claim.marks, options: options,
-                    runKey: key))
+                    header: header, runKey: key))
         }
     }
 }

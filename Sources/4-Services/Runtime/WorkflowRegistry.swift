@@ -104,13 +104,19 @@ public struct WorkflowRegistry: Sendable {
         }
     }
 
-    /// Registers a workflow that is a type. A node does not start with two different types of one name and version.
+    /// Registers a workflow that is a type, or a class of objects. A node does not start with two different types of one name and version.
     public mutating func register<W: Workflow>(_ workflow: W) {
         let (type, version) = (W.workflowType, W.version)
         if let other = definitions[type]?[version]?.swiftType, other != W.self {
             typeConflict =
                 "\(String(reflecting: other)) and \(String(reflecting: W.self)) are both registered as workflow \"\(type)\" "
                 + "version \(version): give one of them another `workflowType` or `version`"
+        }
+        if let (definition, mistake) = (workflow as? any DurableObject)?.definition {
+            definitions[type, default: [:]][version] = definition
+            typeConflict = mistake ?? typeConflict
+            declarations.add(W.self)
+            return register(ChildBatch())
         }
         definitions[type, default: [:]][version] = WorkflowDefinition(
             body: { context, input in

@@ -88,6 +88,7 @@ public final class WorkflowRuntime {
     package var awaitsRelease: (RunID) -> Bool = { _ in false }
     /// Workers may have the code of a run in one namespace, and not in another.
     package var namespaceOfRun: (RunID) -> UInt32 = { _ in 0 }
+    package var objects = ObjectAccess()
     /// A run that has stopped this node is not executed again.
     package var isBarred: (WorkflowRun) -> Bool = { _ in false }
     /// Set: the code is only checked against what is recorded. Hears of each rest of an execution.

@@ -73,6 +73,12 @@ package final class Workflows: GroupService {
     package func register(on router: Router) {
         self.router = router
         declarers?.router = router
+        ownership.runtime.objects = ObjectAccess(node.environment) { [weak router, machine] run, object in
+            guard let router, let name = machine.engine.run(run.index)?.namespaceName else {
+                throw UnreadState("the run has left this node")
+            }
+            return try await router.call(ReadObjectRequest(object, in: name), timeout: ObjectAccess.readTimeout).payload
+        }
         router.serve { [self] (call, request: GetPollersRequest) in
             let name = request.detailedNamespace
             var response = dispatcher.pollers(detailing: name.isEmpty ? nil : engine.namespaces[name]?.number)

@@ -4,10 +4,12 @@ import RaftoralClusterClient
 import RaftoralCoreMessages
 import RaftoralCoreTemporalMessages
 import RaftoralModel
+import RaftoralProtobuf
+import RaftoralRuntime
 import RaftoralTransport
 
 extension WorkflowClient {
-    /// One object of a class that an app in Python or TypeScript defines.
+    /// One object of a class that this program has no `ObjectClass` for.
     ///
     /// ```swift
     /// let account = cluster.object("Account", key: "ada", taskQueue: "bank")
@@ -17,7 +19,7 @@ extension WorkflowClient {
     /// - Parameters:
     ///   - objectClass: the name of the class.
     ///   - key: 1 to 256 bytes of UTF-8, without U+0000.
-    ///   - taskQueue: the queue of the app.
+    ///   - taskQueue: the queue of the app, or `raftoral/functions` for a class in Swift.
     public func object(_ objectClass: String, key: String, taskQueue: String) -> ObjectHandle {
         ObjectHandle(client: self, object: ObjectID(className: objectClass, key: key), taskQueue: taskQueue)
     }
@@ -29,13 +31,10 @@ public struct ObjectHandle: Sendable {
     fileprivate let object: ObjectID
     fileprivate let taskQueue: String
 
-    private var namespace: String { client.namespaceName }
-
     /// The last stored state, or nil if the key has none. It needs no worker, and waits for no call.
     public func read<State: Decodable>(as type: State.Type = State.self) async throws(WorkflowCallError) -> State? {
-        guard let value = try await stored().state else { return nil }
-        return try client.decode(
-            type, Payload(Temporal.Payload(metadata: value.metadata, data: value.data)), "the state")
+        guard let value = try await client.state(of: object) else { return nil }
+        return try client.decode(type, value, "the state")
     }
 
     /// Stores a call, and returns a handle to await or cancel it. A full backlog refuses it with `RESOURCE_EXHAUSTED`.
@@ -62,35 +61,72 @@ public struct ObjectHandle: Sendable {
         return try await client.workflow(workflowID, returning: output).result()
     }
 
-    private func requireValidName() throws(WorkflowCallError) {
-        if let problem = object.problem { throw .call(GRPCStatus(code: .invalidArgument, message: problem)) }
-    }
-
-    private func stored() async throws(WorkflowCallError) -> ReadObjectResponse {
-        try requireValidName()
-        let request = ReadObjectRequest(namespace: namespace, objectClass: object.className, key: object.key)
-        return try await client.send(request, kind: .read)
-    }
-
     /// Returns the workflow id of the call.
     private func send(_ method: String, _ arguments: [any Encodable & Sendable], id: String?, delay: Duration)
         async throws(WorkflowCallError) -> String
     {
-        try requireValidName()
-        guard id?.hasNUL != true else {
-            throw .call(GRPCStatus(code: .invalidArgument, message: "the id of a call has U+0000: give another id"))
+        let options = StartOptions(delay: delay)
+        let request: CallRequest
+        do { request = try CallRequest(object, method, on: taskQueue, version: 0, arguments, id: id, options) } catch {
+            throw .invalid(error.message)
         }
-        var input = try client.encode(method, "the method's name").list
-        for argument in arguments { input += try client.encode(argument, "an argument of \(method)").list }
-        // A cluster without objects would start an ordinary workflow. It refuses a read, and says why.
-        let limits = try await client.send(GetWorkerLimitsRequest(namespace: namespace), kind: .read)
-        if !limits.hasObjects { _ = try await stored() }
+        return try await client.start(request, options)
+    }
+}
+
+extension WorkflowCallError {
+    static func invalid(_ reason: String) -> Self { .call(GRPCStatus(.invalidArgument, reason)) }
+}
+
+extension WorkflowClient {
+    /// As it is stored. Nil: the key has none.
+    func state(of object: ObjectID) async throws(WorkflowCallError) -> Payload? {
+        if let problem = object.problem { throw .invalid(problem) }
+        return try await send(ReadObjectRequest(object, in: namespaceName), kind: .read).payload
+    }
+
+    /// Returns the workflow id of the call.
+    func start(_ call: CallRequest, _ options: StartOptions) async throws(WorkflowCallError) -> String {
         let requestID = UUID().uuidString.lowercased()
-        let request = Temporal.StartWorkflowExecutionRequest(
-            namespace: namespace, workflowID: object.workflowID(ofCall: id ?? requestID),
-            workflowType: .init(name: object.className), taskQueue: .init(name: taskQueue, kind: .normal), input: input,
-            requestID: requestID, workflowStartDelay: delay == .zero ? nil : Temporal.Duration(span: delay))
-        _ = try await client.send(request, kind: .write)
-        return request.workflowID
+        var request = Temporal.StartWorkflowExecutionRequest(
+            namespace: namespaceName, workflowID: call.chosenID ?? call.object.workflowID(ofCall: requestID),
+            workflowType: .init(name: call.object.className), taskQueue: .init(name: call.taskQueue, kind: .normal),
+            requestID: requestID)
+        let values: [Payload]
+        do {
+            values = try [JSON.encode(call.method)] + call.arguments()
+            request.input = try values.flatMap { (try codec?.stored($0) ?? $0).list }
+            request.header = try call.header()
+        } catch { throw .unreadable("the input of \(call.title): \(error)") }
+        if call.version > 0 {
+            request.header = request.header.setting(header: SwiftStart.versionHeader, to: "\(call.version)")
+        }
+        if let chosen = try RunOptions.make(options, for: self) {
+            do throws(CommandRejection) { try request.set(chosen, runsIDsOnce: true) } catch {
+                throw .invalid(error.description)
+            }
+        }
+        // A cluster without objects would start an ordinary workflow. It refuses a read, and says why.
+        let limits = try await send(GetWorkerLimitsRequest(namespace: namespaceName), kind: .read)
+        if !limits.hasObjects { _ = try await state(of: call.object) }
+        var refusal: WorkflowCallError?
+        do throws(WorkflowCallError) {
+            if try await send(request, kind: .write).started || codec == nil || call.chosenID == nil {
+                return request.workflowID
+            }
+        } catch {
+            guard error.isUsedID else { throw error }
+            refusal = error
+        }
+        // A node cannot compare what a codec has encoded, and takes a `Set` in another order for another value.
+        guard let first = try await firstValues(ofCall: request.workflowID, class: call.object.className) else {
+            if let refusal { throw refusal }
+            return request.workflowID
+        }
+        if call.isSame(values, as: first) { return request.workflowID }
+        throw refusal
+            ?? .call(
+                GRPCStatus(
+                    .alreadyExists, "'\(request.workflowID)' is a call with another method or input: give another id"))
     }
 }

@@ -89,6 +89,11 @@ public typealias WorkflowLimit = RaftoralRuntime.WorkflowLimit
 public typealias WorkflowKey = RaftoralRuntime.WorkflowKey
 public typealias WorkflowSchedule = RaftoralRuntime.WorkflowSchedule
 public typealias StepQueue = RaftoralRuntime.StepQueue
+public typealias DurableObject = RaftoralRuntime.DurableObject
+public typealias ObjectClass = RaftoralRuntime.ObjectClass
+public typealias ObjectContext = RaftoralRuntime.ObjectContext
+public typealias ObjectMethod = RaftoralRuntime.ObjectMethod
+public typealias ObjectMethods = RaftoralRuntime.ObjectMethods
 public typealias RunID = RaftoralBase.RunID
 
 // MARK: - Calls of proto/raftoral.proto

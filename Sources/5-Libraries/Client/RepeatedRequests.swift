@@ -31,6 +31,16 @@ extension WorkflowClient {
         return try await payload(in: start.bytes(RunStartField.input), ifEqualTo: input) == nil ? nil : newest
     }
 
+    /// The method's name and the arguments of a call, as JSON. Nil: the run is no call of this class, or is unreadable.
+    func firstValues(ofCall id: String, class className: String) async throws(WorkflowCallError) -> [Payload]? {
+        guard let start = try await startEvent(of: id, run: ""),
+            NumberedFields(start.bytes(RunStartField.workflowType)).text(TypeNameField.name).isExactly(className),
+            let input = try? Temporal.Payloads(decoding: Array(start.bytes(RunStartField.input)))
+        else { return nil }
+        let values = try? input.payloads.map { try codec?.plain(Payload($0)) ?? Payload($0) }
+        return values?.allSatisfy { $0.encoding == Payload.jsonEncoding } == true ? values : nil
+    }
+
     /// The stored value of the signal or update that has this id, if it has the same name and an equal value.
     func firstPayload(
         of kind: RunMessageKind, _ name: String, _ value: some Sendable, id: String, to workflowID: String

@@ -64,6 +64,7 @@ public struct WorkflowHistory: Sendable {
         run.uuid = description.summary.runUUID
         run.namesCalls = description.namesCalls
         run.followsContract = description.followsContract
+        run.objects = description.objects ?? RunObjects()
         run.cancelIndex = description.cancelLogIndex
         run.cancelReason = description.cancelReason
         // No body runs, so it does not matter which keys the repair has kept.
@@ -135,6 +136,7 @@ private struct Recorded: Decodable {
     var cancelReason: String?
     var namesCalls: Bool?
     var followsContract: Bool?
+    var objects: Data?
     var openSteps: [Checkpoint]?
     var isRepaired: Bool?
 
@@ -151,7 +153,8 @@ private struct Recorded: Decodable {
                 checkpoints: checkpoints.map(\.summary),
                 cancelLogIndex: LogIndex(cancelLogIndex ?? 0), cancelReason: cancelReason ?? "",
                 namesCalls: namesCalls ?? false, openSteps: openSteps?.map(\.summary) ?? [],
-                isRepaired: isRepaired ?? false, followsContract: followsContract ?? false)
+                isRepaired: isRepaired ?? false, followsContract: followsContract ?? false,
+                objects: try objects.map { try RunObjects(decoding: Array($0)) })
         }
     }
 }

@@ -130,6 +130,154 @@ extension ObjectValue: ProtobufMessage {
     }
 }
 
+public struct ListObjectsRequest: WireMessage {
+    public var namespace: String
+    /// Empty: all classes.
+    public var objectClass: String
+    /// Needs a class.
+    public var keyPrefix: String
+    /// List the keys that have open calls, with or without a state.
+    public var onlyBusy: Bool
+    /// 0: 100. At most 1,000.
+    public var pageSize: UInt32
+    public var pageToken: String
+
+    public init(namespace: String = "", objectClass: String = "", keyPrefix: String = "", onlyBusy: Bool = false, pageSize: UInt32 = 0, pageToken: String = "") {
+        self.namespace = namespace
+        self.objectClass = objectClass
+        self.keyPrefix = keyPrefix
+        self.onlyBusy = onlyBusy
+        self.pageSize = pageSize
+        self.pageToken = pageToken
+    }
+}
+
+extension ListObjectsRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__ListObjectsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__list_objects_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ListObjectsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__list_objects_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ListObjectsRequest.namespace"),
+            objectClass: try FieldReader.text(raw.pointee.object_class, "raftoral.ListObjectsRequest.object_class"),
+            keyPrefix: try FieldReader.text(raw.pointee.key_prefix, "raftoral.ListObjectsRequest.key_prefix"),
+            onlyBusy: raw.pointee.only_busy != 0,
+            pageSize: raw.pointee.page_size,
+            pageToken: try FieldReader.text(raw.pointee.page_token, "raftoral.ListObjectsRequest.page_token"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.pageToken.isEmpty { writer.text(6, self.pageToken) }
+        if self.pageSize != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.pageSize)) }
+        if self.onlyBusy { writer.varint(4, self.onlyBusy ? 1 : 0) }
+        if !self.keyPrefix.isEmpty { writer.text(3, self.keyPrefix) }
+        if !self.objectClass.isEmpty { writer.text(2, self.objectClass) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct ListObjectsResponse: WireMessage {
+    public var objects: [ListedObject]
+    /// Empty: this is the last page.
+    public var nextPageToken: String
+    /// The one that applies.
+    public var pageSize: UInt32
+
+    public init(objects: [ListedObject] = [], nextPageToken: String = "", pageSize: UInt32 = 0) {
+        self.objects = objects
+        self.nextPageToken = nextPageToken
+        self.pageSize = pageSize
+    }
+}
+
+extension ListObjectsResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__ListObjectsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__list_objects_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ListObjectsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__list_objects_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            objects: try FieldReader.list(raw.pointee.n_objects, raw.pointee.objects) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ListObjectsResponse.objects") },
+            nextPageToken: try FieldReader.text(raw.pointee.next_page_token, "raftoral.ListObjectsResponse.next_page_token"),
+            pageSize: raw.pointee.page_size)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.pageSize != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.pageSize)) }
+        if !self.nextPageToken.isEmpty { writer.text(2, self.nextPageToken) }
+        for element in self.objects.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
+    }
+}
+
+public struct ListedObject: WireMessage {
+    public var objectClass: String
+    public var key: String
+    public var stateByteCount: UInt64
+    /// 0: the key has no state.
+    public var changedMilliseconds: Int64
+    /// The holder and the waiters.
+    public var openCallCount: UInt64
+
+    public init(objectClass: String = "", key: String = "", stateByteCount: UInt64 = 0, changedMilliseconds: Int64 = 0, openCallCount: UInt64 = 0) {
+        self.objectClass = objectClass
+        self.key = key
+        self.stateByteCount = stateByteCount
+        self.changedMilliseconds = changedMilliseconds
+        self.openCallCount = openCallCount
+    }
+}
+
+extension ListedObject: ProtobufMessage {
+    public typealias Raw = Raftoral__ListedObject
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__listed_object__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ListedObject" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__listed_object__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            objectClass: try FieldReader.text(raw.pointee.object_class, "raftoral.ListedObject.object_class"),
+            key: try FieldReader.text(raw.pointee.key, "raftoral.ListedObject.key"),
+            stateByteCount: raw.pointee.state_byte_count,
+            changedMilliseconds: raw.pointee.changed_milliseconds,
+            openCallCount: raw.pointee.open_call_count)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.openCallCount != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.openCallCount)) }
+        if self.changedMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.changedMilliseconds)) }
+        if self.stateByteCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.stateByteCount)) }
+        if !self.key.isEmpty { writer.text(2, self.key) }
+        if !self.objectClass.isEmpty { writer.text(1, self.objectClass) }
+    }
+}
+
 /// The paths of `raftoral.ObjectService`.
 public enum ObjectServicePath {
     public static let readObject = "/raftoral.ObjectService/ReadObject"
@@ -143,5 +291,11 @@ public enum ObjectServicePath {
 extension ReadObjectRequest: MethodRequest {
     package typealias Answer = ReadObjectResponse
     package static var methodPath: String { ObjectServicePath.readObject }
+    package var requestedNamespace: String { namespace }
+}
+
+extension ListObjectsRequest: MethodRequest {
+    package typealias Answer = ListObjectsResponse
+    package static var methodPath: String { ObjectServicePath.listObjects }
     package var requestedNamespace: String { namespace }
 }

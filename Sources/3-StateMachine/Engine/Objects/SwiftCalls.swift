@@ -52,7 +52,8 @@ extension SwiftPart {
         }
         if function.saltedKeys.isExactly(objects.base) { objects.salt = Payload(list: function.callSalt) }
         if run.call.isOne {
-            objects.arguments = (try? Temporal.Payloads(decoding: start.input))?.payloads.dropFirst().map(Payload.init) ?? []
+            objects.arguments =
+                (try? Temporal.Payloads(decoding: start.input))?.payloads.dropFirst().map(Payload.init) ?? []
         }
         return objects
     }

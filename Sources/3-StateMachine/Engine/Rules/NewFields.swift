@@ -89,11 +89,6 @@ extension Rules {
             checkpoint.undoneKey = ""
             if !isLevel9 { checkpoint.begunCount = 0 }
             return .checkpoint(checkpoint)
-        case .end(var end) where !isLevel11:
-            end.state = nil
-            end.clearsState = false
-            end.next?.header = []
-            return .end(end)
         case .delegation(var delegation) where !isLevel11:
             delegation.isCancellation = false
             delegation.runKey = ""
@@ -111,6 +106,9 @@ extension Rules {
             return .delegation(delegation)
         case .end(var end) where !isLevel11:
             end.next?.runKey = ""
+            end.next?.header = []
+            end.state = nil
+            end.clearsState = false
             return .end(end)
         default: return command
         }

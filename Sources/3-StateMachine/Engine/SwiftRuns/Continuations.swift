@@ -17,7 +17,8 @@ extension SwiftPart {
         if !next.runKey.isEmpty { attributes.setRunKey(Temporal.Payload(runKey: next.runKey)) }
         run.chain.continueAsNew(
             .init(
-                workflowType: .init(name: next.type), input: (next.input ?? .null).list, header: next.header, memo: run.request.memo,
+                workflowType: .init(name: next.type), input: (next.input ?? .null).list, header: next.header,
+                memo: run.request.memo,
                 searchAttributes: attributes, cronSchedule: run.request.cronSchedule), 0, change)
         run.successor?.state.function?.version = next.version
         run.successor?.signals = unread.filter { $0.kind == .signal }.map {

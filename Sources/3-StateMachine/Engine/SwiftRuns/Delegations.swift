@@ -150,7 +150,9 @@ extension SwiftPart {
         guard end.isDuplicate,
             case .startChildWorkflowExecutionInitiatedEventAttributes(let child)? = run.history[end.startEventID]
         else { return end.failure }
-        if endsSafely, ObjectID.isCall(child.workflowID, type: child.workflowType.name) { return RunObjects.usedIDFailure }
+        if endsSafely, ObjectID.isCall(child.workflowID, type: child.workflowType.name) {
+            return RunObjects.usedIDFailure
+        }
         let limitsReuse = [.rejectDuplicate, .allowDuplicateFailedOnly].contains(child.workflowIDReusePolicy)
         return end.failure + (limitsReuse ? ", or has ended and `idReuse` forbids another" : "")
     }

@@ -136,7 +136,8 @@ struct SwiftCommands {
             throw .invalid("the namespace '\(engine.scope.name)' is deprecated, and starts no workflow")
         }
         if engine.rules.hasSwiftObjects, engine.scope.hasObjects, ObjectID.isCall(start.workflowID, type: start.type) {
-            throw .invalid("'\(start.workflowID)' is the id of a call of an object: call its method, or choose another id")
+            throw .invalid(
+                "'\(start.workflowID)' is the id of a call of an object: call its method, or choose another id")
         }
         let last = engine.lookUp(workflowID: start.workflowID)
         let mayRepeat = last != nil && engine.rules.runsIDsOnce

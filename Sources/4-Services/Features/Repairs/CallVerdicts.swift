@@ -37,7 +37,8 @@ struct CallVerdicts {
         guard let newest = try family.run(of: run.request.workflowID), newest.state.status != .completed,
             newest.state.firstRunID == run.state.firstRunID
         else { throw RepairObstacle("The call has completed or expired. Make a new call that corrects the state.") }
-        let keepsTask = steps.timeline.tasks.contains { $0.eventID < pointID } || steps.timeline.begunCount(at: pointID - 1) > 0
+        let keepsTask =
+            steps.timeline.tasks.contains { $0.eventID < pointID } || steps.timeline.begunCount(at: pointID - 1) > 0
         if let text = try obstacle(to: run, newest: newest, objectID, keepsTask: keepsTask) {
             plan.add(risks: [], against: [SafetyCondition.hasKey.rawValue])
             throw RepairObstacle(text)

@@ -266,7 +266,8 @@ struct RunSteps {
                 $0.isUndoingCall = $0.isCall && CallerPart.isCompensation(control: step.control)
                 if $0.isUndoingCall { $0.undoneKey = undoneKey ?? "" }
                 guard !$0.isCall else { return }
-                $0.inheritsKeys = HeaderFields(step.header)[HeaderFields.keysName] != nil && (isOfFunction || !$0.isSwiftChild)
+                $0.inheritsKeys =
+                    HeaderFields(step.header)[HeaderFields.keysName] != nil && (isOfFunction || !$0.isSwiftChild)
                 $0.hasSingleUseID = step.workflowIDReusePolicy == .rejectDuplicate
             }
         case .nexusOperationScheduledEventAttributes(let step):

@@ -65,6 +65,12 @@ extension WorkflowContext {
             execution.endCall(at: position, in: branch)
         }
         let endsAtOnce = execution.isBeforeCancellation && !isShielded
+        if call.isCompensation, !execution.isRecorded(position), let saga = WorkflowSaga.undone {
+            execution.openWaits.remove(position)
+            try await execution.calls.gate?.pass(position, outlastsTask: false)
+            try await execution.endWork(of: saga)
+            execution.openWaits.insert(position)
+        }
         if !execution.isRecorded(position), !endsAtOnce {
             execution.propose(command(execution.id, execution.epoch, claim), at: position)
         }

@@ -233,7 +233,9 @@ extension Command {
             return .checkpoint(checkpoint)
         case .delegation(var delegation) where !delegation.workflowID.isEmpty:
             delegation.input = delegation.input.map { [isSwift = delegation.version != 0] in change($0, !isSwift) }
-            delegation.arguments = delegation.arguments.map { change($0, false) }
+            delegation.arguments = delegation.arguments.map { [isSwift = delegation.version != 0] in
+                change($0, !isSwift)
+            }
             return .delegation(delegation)
         case .updateVerdict(var verdict):
             verdict.value = verdict.value.map { change($0, false) }

@@ -5,6 +5,12 @@ enum DroppedKeys {
     /// Keys that a Swift type reads under a former name, among which a dropped one is still found.
     static let probedKeyCountMax = 32
 
+    static func refuse<Value>(in payload: Payload, decodedAs value: Value, datesAsText: Bool) throws {
+        guard let path = first(in: payload, decodedAs: value, datesAsText: datesAsText) else { return }
+        throw WorkflowFailure(
+            unfit: "\(Value.self) drops the key \"\(path)\": give it that property, or keep the name in its CodingKeys")
+    }
+
     /// The path of such a key, or nil. A key whose value is `null` loses nothing.
     static func first<Value>(in payload: Payload, decodedAs value: Value, datesAsText: Bool) -> String? {
         guard payload.data.contains(UInt8(ascii: "{")), Value.self != Nothing.self,

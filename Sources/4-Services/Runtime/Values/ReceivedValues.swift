@@ -11,16 +11,10 @@ extension WorkflowContext {
         do { return try values.decode(Value.self, payload.data.isEmpty ? .null : payload) } catch {
             let execution = execution.value
             let subject = "the input does not fit workflow \"\(workflowType)\" version \(version)"
-            let mayHaveBegun = execution.mayHaveReceived(0) || execution.calls.replayEnd > 0
-            guard mayHaveBegun || execution.run.format.waitsWithUnfitInput else {
+            guard execution.mayHaveBegun || execution.run.format.waitsWithUnfitInput else {
                 throw WorkflowFailure(unfit: "\(subject): \(JSON.explain(error))")
             }
-            let reason = "\(subject): \(execution.concealed(JSON.explain(error)))"
-            if mayHaveBegun || execution.isCheck {
-                throw execution.stall(Stall(cause: .nonDeterminism, rest: ": \(reason)"))
-            }
-            execution.runtime.decline(execution, because: "\(reason). Deploy code that takes it, or cancel the run")
-            throw CancellationError()
+            throw execution.refuseInput("\(subject): \(execution.concealed(JSON.explain(error)))")
         }
     }
 
@@ -73,6 +67,15 @@ extension WorkflowContext {
 }
 
 extension RunExecution {
+    fileprivate var mayHaveBegun: Bool { mayHaveReceived(0) || calls.replayEnd > 0 }
+
+    /// The run waits for code that takes what it begins with.
+    func refuseInput(_ reason: String) -> CancellationError {
+        if mayHaveBegun || isCheck { return stall(Stall(cause: .nonDeterminism, rest: ": \(reason)")) }
+        runtime.decline(self, because: "\(reason). Deploy code that takes it, or cancel the run")
+        return CancellationError()
+    }
+
     func stall(unfit record: HistoryEvent, _ problem: String) -> CancellationError {
         stall(
             .divergence(

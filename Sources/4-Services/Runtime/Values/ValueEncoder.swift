@@ -53,11 +53,10 @@ package struct ValueEncoder: Sendable {
     /// In a strict run, it refuses JSON with a key that the type drops.
     func decode<Value>(_ type: Value.Type, _ payload: Payload) throws -> Value {
         let value = try JSON.decode(type, payload)
-        guard isStrict, keepsAllProperties,
-            let path = DroppedKeys.first(in: payload, decodedAs: value, datesAsText: datesAsText)
-        else { return value }
-        throw WorkflowFailure(
-            unfit: "\(type) drops the key \"\(path)\": give it that property, or keep the name in its CodingKeys")
+        if isStrict, keepsAllProperties {
+            try DroppedKeys.refuse(in: payload, decodedAs: value, datesAsText: datesAsText)
+        }
+        return value
     }
 
     package static func encodeExactly<Value>(_ value: Value, datesAsText: Bool = false, trustsEquality: Bool = false)

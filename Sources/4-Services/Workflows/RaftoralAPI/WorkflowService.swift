@@ -230,7 +230,7 @@ extension WorkflowSummary {
 extension Execution {
     fileprivate var ownDescription: DescribeWorkflowResponse {
         let whole = wholeFunction ?? outline
-        return DescribeWorkflowResponse(
+        var description = DescribeWorkflowResponse(
             summary: WorkflowSummary(self, checkpointCount: function.map { Int64($0.recordCount) } ?? history.count),
             input: whole?.input, result: whole?.result, failure: whole?.failure ?? "",
             checkpoints: function == nil ? pendingWork : whole?.checkpoints ?? [],
@@ -241,8 +241,9 @@ extension Execution {
             namesCalls: whole?.namesCalls == true, openSteps: whole?.openCheckpoints ?? [],
             isRepaired: whole?.isRepaired == true, followsContract: whole?.followsContract == true,
             eventCount: UInt64(clamping: isRunning ? lastingEventCount : state.eventCount),
-            resetRunUUID: state.resetRunID,
-            objects: whole?.followsContract == true ? whole?.objects : nil)
+            resetRunUUID: state.resetRunID)
+        if description.followsContract { description.objects = whole?.objects }
+        return description
     }
 
     /// With the names of its cancelled steps that may have acted.

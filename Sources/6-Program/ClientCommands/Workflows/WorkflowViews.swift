@@ -139,7 +139,9 @@ struct WorkflowView: Encodable {
         openSteps = answer.openSteps.isEmpty ? nil : answer.openSteps.map(Checkpoint.init)
         namesCalls = answer.namesCalls ? true : nil
         followsContract = answer.followsContract ? true : nil
-        objects = answer.objects.flatMap { $0.hasKey || $0.salt != nil ? Data($0.encoded()).base64EncodedString() : nil }
+        objects = answer.objects.flatMap {
+            $0.hasKey || $0.salt != nil ? Data($0.encoded()).base64EncodedString() : nil
+        }
         isRepaired = answer.isRepaired ? true : nil
     }
 }

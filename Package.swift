@@ -20,7 +20,7 @@ let imports: KeyValuePairs = [
     "Generated/OperatorMessages": "Protobuf TemporalMessages CProtobuf CTemporalMessages",
     "2-Server/Credentials": "Transport FoundationEssentials",
     "2-Server/Access": "Transport Messages Credentials CSignatureShims Glibc",
-    "2-Server/ObjectStores": "Transport Access Reactor COpenSSL CExpat FoundationEssentials Glibc",
+    "2-Server/ObjectStores": "Transport Credentials Reactor COpenSSL CExpat FoundationEssentials LibC",
     "2-Server/ClusterClient": "Transport Protobuf CoreMessages",
     "2-Server/ClusterViews": "Messages",
     "2-Server/Router": "Transport Protobuf Messages Access",
@@ -48,6 +48,7 @@ let imports: KeyValuePairs = [
         "Transport Protobuf CoreMessages CoreTemporalMessages Credentials ClusterClient Model Runtime Reactor Logging FoundationEssentials LibC",
     "5-Libraries/Worker":
         "Protobuf CoreMessages Credentials ClusterClient Runtime RemoteRuntime Reactor Client Logging LibC Synchronization",
+    "5-Libraries/S3": "Reactor ObjectStores Client",
     "5-Libraries/WorkerLifecycle": "Worker ServiceLifecycle",
     "5-Libraries/Raftoral":
         "Raft Storage Transport Protobuf Messages Access ClusterClient ClusterViews Cluster Archive Model Runtime Node Web Audit Reactor ObjectStores Client Worker CoreMetrics Logging FoundationEssentials Synchronization",
@@ -164,6 +165,8 @@ let package = Package(
         .library(name: "RaftoralClient", targets: ["RaftoralClient"]),
         // Executes workflows for a cluster that runs elsewhere, and links no node.
         .library(name: "RaftoralWorker", targets: ["RaftoralWorker"]),
+        // A bucket as the store of large values: docs/swift/large-values.md.
+        .library(name: "RaftoralS3", targets: ["RaftoralS3"]),
         // Clusters in the process of a test, whose time the test advances, and replays: docs/swift/workflows.md#testing.
         .library(name: "RaftoralTesting", targets: ["RaftoralTesting"]),
         // Spans of swift-distributed-tracing for the steps of workflows.
@@ -236,7 +239,7 @@ let package = Package(
         program("raft-bench", "Benchmarks/RaftBench", "Raft"),
 
         // Nodes and workers with Swift code, for Tests/Python.
-        program("order-service", "Tests/OrderService", "Testing"),
+        program("order-service", "Tests/OrderService", "S3 Testing"),
         // The node that finishes the Swift runs of a release.
         program("unfinished-runs", "Tests/Releases/c115e7a5/unfinished/Swift", "Raftoral"),
         // The core against recorded traces.

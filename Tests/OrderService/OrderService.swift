@@ -12,15 +12,20 @@ struct OrderService {
         usage: order-service --address HOST:PORT [--bootstrap | --peers HOST:PORT [--spare] [--non-voter]] [--release 2]
                order-service --worker HOST:PORT,... [--namespace NAME] [--release 2]
                order-service --replay FILE
+               order-service --stream ID --peers HOST:PORT [--after CURSOR]
+        Workers and replays take --store FOLDER or --store s3://BUCKET/PREFIX.
         """
 
     static func main() async throws {
         if let file = flag("--replay") {
             let world = World(path: "/dev/null")
             do {
-                try await replay(file, with: BuyOrder(world: world), Shipment(world: world), Count())
+                try await replay(
+                    file, with: BuyOrder(world: world), Shipment(world: world), Count(), Relay(), store: Interop.store)
                 print("same")
             } catch { print("\(error)") }
+        } else if let id = flag("--stream"), let peer = flag("--peers").flatMap({ HostPort($0) }) {
+            try await Interop.printStream(of: id, at: [peer])
         } else if let peers = flag("--worker") {
             try await serveAsWorker(of: peers.split(separator: ",").compactMap { HostPort(String($0)) })
         } else if let address = flag("--address").flatMap({ HostPort($0) }) {
@@ -35,6 +40,10 @@ struct OrderService {
         workflows.register(BuyOrder(world: world, sendsReceipts: flag("--release") == "2"))
         workflows.register(Shipment(world: world))
         workflows.register(Count())
+        workflows.register(Speaker())
+        workflows.register(Relay())
+        workflows.register(Weigher())
+        workflows.register(Weigher.Maker())
         workflows.register(Mistake())
         workflows.register(Wire(world: world))
         workflows.register(Wages(world: world))
@@ -43,6 +52,7 @@ struct OrderService {
     private static func serveAsWorker(of peers: [HostPort]) async throws {
         var registry = WorkflowRegistry()
         try register(in: &registry)
+        registry.store = try await Interop.store
         let configuration = WorkerConfiguration(peers: peers, namespace: flag("--namespace") ?? "default")
         // Left alone, it ends.
         alarm(3600)

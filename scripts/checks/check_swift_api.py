@@ -11,7 +11,7 @@ from pathlib import Path
 
 # The libraries of Package.swift, without the simulator. They add the types that their files PublicNames.swift name, and
 # those of their properties.
-PUBLIC_MODULES = {"Raftoral", "Client", "Worker", "Testing", "Tracing", "Lifecycle", "WorkerLifecycle"}
+PUBLIC_MODULES = {"Raftoral", "Client", "Worker", "S3", "Testing", "Tracing", "Lifecycle", "WorkerLifecycle"}
 PUBLIC_LIST = "docs/public-api.txt"
 COMMENT = re.compile(r"(?:^|[ \t])(?://|# ).*", re.MULTILINE)
 MODIFIERS = r"(?:(?:@\w+(?:\([^)\n]*\))?|[a-z]+(?:\(\w+\))?) )*?"

@@ -1,5 +1,5 @@
-import RaftoralAccess
 import RaftoralBase
+import RaftoralCredentials
 import RaftoralReactor
 
 /// What the `AWS_*` variables and the files of AWS's tools say. A variable overrides the profile, and an empty one counts as unset.

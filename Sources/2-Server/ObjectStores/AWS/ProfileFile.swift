@@ -1,5 +1,5 @@
-import RaftoralAccess
 import RaftoralBase
+import RaftoralCredentials
 
 /// A `config` or `credentials` file of AWS's tools. Messages show none of its content, which may be secret.
 struct ProfileFile: Sendable {

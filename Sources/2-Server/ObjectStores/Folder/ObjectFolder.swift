@@ -1,5 +1,5 @@
-import Glibc
 import RaftoralBase
+import RaftoralLibC
 import RaftoralReactor
 
 /// Objects as files of the same names. The calls block, and any number of threads and processes may make them at once.

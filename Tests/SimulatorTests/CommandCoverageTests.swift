@@ -147,6 +147,15 @@ final class CommandCoverageTests: XCTestCase {
             5 2600 deleteObject k
             """)
         _ = run(objects, "objects")
+        var owners = SimulationOptions(seed: 1)
+        owners.plan = try Plan(
+            """
+            nodes 1 shards 1 archive false
+            0 0 useOwners 1 bareNodes
+            1 0 startErrand 1 queuedSteps streamingStep
+            2 100 killOwner killed all 50
+            """)
+        _ = run(owners, "owners")
         var removal = SimulationOptions(seed: 1)
         removal.plan = try Plan(
             """

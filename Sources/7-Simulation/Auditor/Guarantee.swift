@@ -107,6 +107,7 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
         .honestStatus, "a cluster catches up with its clocks, or is reported as ahead")
     package static let readersSeeOneHistory = Rule(
         .history, "a reader gets the stored events, or an error after a rewind")
+    package static let streamsFollowResults = Rule(.history, "a stream ends with the values of the recorded attempt")
     package static let formatsAreKept = Rule(.history, "only a worker that reads a run's format gets its tasks")
     package static let parentsFindChildren = Rule(.messages, "a parent never collides with its own child")
     package static let archiveKeepsItsSpan = Rule(.restorable, "the archive prunes only what is old")

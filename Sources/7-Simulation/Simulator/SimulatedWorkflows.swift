@@ -29,8 +29,13 @@ public final class SideEffects: @unchecked Sendable {
     /// By the numbers that `execute` has given them.
     private(set) var attempts: [UInt64: RaftoralRuntime.StepAttempt] = [:]
     var onAttempt: (RaftoralRuntime.StepAttempt, _ isSingle: Bool) -> Void = { _, _ in }
+    /// An attempt of a step in `Errand.queue` begins or ends.
+    var onQueuedAttempt: (RaftoralRuntime.StepAttempt, _ isOpen: Bool) -> Void = { _, _ in }
     /// Ends the worker that executes the caller. A node survives.
     var trap: (_ runUUID: String) -> Void = { _ in }
+
+    /// A method of an object is about to return.
+    var onOffer: (_ runUUID: String, _ objectID: String, _ clears: Bool) -> Void = { _, _, _ in }
 
     /// To be called first in the body of a step. Later its worker may have lost its lease.
     func beginAttempt(isSingle: Bool = false) {

@@ -35,7 +35,9 @@ struct CallRecord {
                 version: ObjectNotes.name(ofVersion: signal.requestID, value: value), value: value,
                 index: max(event.taskID, beginIndex), time: event.time)
         }
-        if isCompleted, case .markerRecordedEventAttributes(let marker) = run.events.dropLast().last?.attributes {
+        if isCompleted, case .markerRecordedEventAttributes(let marker) = run.events.dropLast().last?.attributes,
+            marker.markerName == ObjectNotes.stateName
+        {
             written = Temporal.text(of: marker.details["state"] ?? [])
         }
     }
@@ -43,7 +45,14 @@ struct CallRecord {
     var isCompleted: Bool { run.end?.eventType == .workflowExecutionCompleted }
     var caller: Temporal.WorkflowExecution? { run.start.parentWorkflowExecution }
     /// The input has the method, and then the delay that the caller has asked for.
-    var delayMilliseconds: Int64 { Int64(Temporal.text(of: run.start.input).drop { !$0.isNumber }) ?? 0 }
+    var delayMilliseconds: Int64 {
+        let last = (try? Temporal.Payloads(decoding: run.start.input))?.payloads.last?.data ?? []
+        return Int64(String(decoding: last, as: UTF8.self).drop { !$0.isNumber }) ?? 0
+    }
+    /// A Swift run has no tasks, and shows its work only by what it records.
+    var hasWorked: Bool {
+        run.hasHadTask || isCompleted || run.events.contains { $0.beginsStep || $0.eventType == .markerRecorded }
+    }
     /// Neither delayed nor reset.
     var isPrompt: Bool { delayMilliseconds == 0 && run.origin == nil }
 

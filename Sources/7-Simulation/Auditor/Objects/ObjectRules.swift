@@ -57,7 +57,7 @@ package struct ObjectRules {
 
     private func checkOutcome(of call: CallRecord) {
         guard let grant = call.grant else {
-            if call.run.origin == nil, call.run.hasHadTask { report(.oneCallHoldsKey, call, "has run without its key") }
+            if call.run.origin == nil, call.hasWorked { report(.oneCallHoldsKey, call, "has run without its key") }
             return
         }
         if call.run.origin == nil, grant.time < call.run.beginTime + call.delayMilliseconds {

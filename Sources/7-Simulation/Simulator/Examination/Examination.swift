@@ -86,11 +86,7 @@ final class Examination {
         }
         if let app { perform { [self] in await app.begin(shardCount: plan.shardCount, clients.caller) } }
         if let objects = clients.objects { perform { await objects.begin() } }
-        if plan.hasErrands {
-            perform { [self] in await clients.caller.register(Errand.namespace, shardCount: plan.shardCount) }
-            cluster.owners?.serve(Errand.namespace, shardCount: plan.shardCount)
-        }
-        if plan.has("startSwift") { cluster.owners?.serve(defaultNamespace, shardCount: plan.shardCount) }
+        beginOwners()
         watchPruning()
         workers.begin(for: plan)
     }
@@ -153,14 +149,6 @@ final class Examination {
     private func awaitSteps() {
         guard !cluster.pass(.seconds(400), until: { hasFailed || clients.openStepCount == 0 }) else { return }
         outside.auditor.report(.workContinues, "\(clients.openStepCount) procedures of the operator do not end")
-    }
-
-    private func auditErrands() {
-        guard let errands = clients.errands else { return }
-        if let owners = cluster.owners, owners.build != Errand.newBuild { owners.deploy(Errand.newBuild) }
-        perform { [cluster] in
-            cluster.statistics.workflowsEnded += await ErrandSettlement(errands, cluster.effects).settle()
-        }
     }
 
     private func audit() {
@@ -304,8 +292,9 @@ extension SimulationOptions {
         options.groupProfile = nil
         options.hasTightLimits = hasTightLimits || seed % 2 == 0 && !isDrill
         options.owners = plan.ownerSetup
-        options.register = { registry, effects in
+        options.register = { [hasSwiftObjects = plan.hasSwiftObjects] registry, effects in
             SwiftCode.register(in: &registry, effects)
+            if hasSwiftObjects { SwiftCounter.register(in: &registry, effects) }
             if isDrill { SwiftStage.register(in: &registry) }
         }
         guard plan.hasGroups else { return options }

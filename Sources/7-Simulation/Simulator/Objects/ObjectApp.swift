@@ -11,6 +11,8 @@ final class ObjectApp {
     /// The ids that steps have used for each key, and those of the workflows that have called it.
     var callIDs: [String: [String]] = [:]
     var callerIDs: [String: [String]] = [:]
+    /// The method and the delay of each call that a further step may join, by its id.
+    var requests: [String: (method: String, delay: Int64)] = [:]
     var isOver = false
     private(set) lazy var worker = ObjectWorker(self, hasMishaps: plan.has("mishap", "restartWorkers"))
     private let plan: Plan
@@ -22,6 +24,8 @@ final class ObjectApp {
         notes.hasShards = plan.hasGroups
     }
 
+    /// Whether `SwiftCounter` is the class.
+    var isOfSwift: Bool { plan.hasSwiftObjects }
     var outside: Outside { clients.outside }
     /// A jump of the time makes calls look old, and old calls are reviewed seldom.
     var expiresSoon: Bool { notes.mayLoseCalls && !plan.has("wrongClock", "clockJumpFault") }
@@ -45,6 +49,9 @@ final class ObjectApp {
         // By then all shards and the archive have the limits.
         await clients.caller.sleep(milliseconds: 1_500)
         worker.begin()
+        clients.examination?.cluster.effects.onOffer = { [unowned self] in
+            notes.noteOffer(by: $0, to: $1, clears: $2, at: outside.now)
+        }
     }
 
     /// Keeps an ended run, so that the auditor has it after its expiry.

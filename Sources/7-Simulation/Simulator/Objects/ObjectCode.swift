@@ -27,6 +27,8 @@ struct ObjectCode {
 
     static let namespace = "objects"
     static let className = "Counter"
+    static let callerType = "caller"
+    static let swiftQueue = Temporal.TaskQueue(name: "raftoral/functions", kind: .normal)
     static let queue = Temporal.TaskQueue(name: "objects", kind: .normal)
     /// Two of them differ only by an escape.
     static let keys = ["k", "k/1", "k%2F1", "k2"]
@@ -34,6 +36,8 @@ struct ObjectCode {
 
     let run: Temporal.WorkflowExecution
     let events: [Temporal.HistoryEvent]
+    /// `SwiftCounter` is the class, so this code runs only callers.
+    let callsSwift: Bool
 
     static func object(_ key: String) -> ObjectID { ObjectID(className: className, key: key) }
 
@@ -42,6 +46,15 @@ struct ObjectCode {
     static func encoded(_ text: String) -> [UInt8] {
         let payload = Temporal.Payload(metadata: ["encoding": Array("binary/encrypted".utf8)], data: Array(text.utf8))
         return Temporal.Payloads(payloads: [payload]).encoded()
+    }
+
+    static func encoded(json values: String...) -> [UInt8] {
+        let metadata = ["encoding": Array("json/plain".utf8)]
+        return Temporal.Payloads(payloads: values.map { .init(metadata: metadata, data: Array($0.utf8)) }).encoded()
+    }
+
+    static func input(of method: String, delay: Int64, isOfSwift: Bool) -> [UInt8] {
+        isOfSwift ? encoded(json: "\"\(method)\"", "\(delay)") : encoded("\(method) \(delay)")
     }
 
     /// A call has its method and its delay. A workflow has a style, an id and a method for each of its calls.
@@ -82,7 +95,7 @@ struct ObjectCode {
         case nil:
             let words = input
             return stride(from: 0, to: words.count - 2, by: 3).map {
-                Self.call(words[$0 + 1], words[$0 + 2], Style(rawValue: words[$0]) ?? .awaited)
+                call(words[$0 + 1], words[$0 + 2], Style(rawValue: words[$0]) ?? .awaited)
             }
         case .addSlowly, .balk:
             let step = Temporal.ScheduleActivityTaskCommandAttributes(
@@ -95,7 +108,7 @@ struct ObjectCode {
         case .forward:
             let own = ObjectID.text(ofCall: run.workflowID)
             let next = Self.keys.map(Self.object).drop { $0.text != own }.dropFirst().prefix(1)
-            return next.map { Self.call($0.workflowID(ofCall: run.workflowID), Method.addLater.rawValue, .awaited) }
+            return next.map { call($0.workflowID(ofCall: run.workflowID), Method.addLater.rawValue, .awaited) }
         case .add, .peek, .wipe, .overdraw, .garble, .remind: return []
         }
     }
@@ -110,9 +123,7 @@ struct ObjectCode {
             default: break
             }
         }
-        let json = Array(ObjectNotes.value(after: read, by: run.runID).utf8)
-        let payload = Temporal.Payload(metadata: ["encoding": Array("json/plain".utf8)], data: json)
-        let value = Temporal.Payloads(payloads: [payload]).encoded()
+        let value = Self.encoded(json: ObjectNotes.value(after: read, by: run.runID))
         let completion = Command.completeWorkflowExecutionCommandAttributes(.init(result: value))
         let reason = Temporal.Failure(message: "overdrawn", failureInfo: .applicationFailureInfo(.init()))
         let failure = Command.failWorkflowExecutionCommandAttributes(.init(failure: reason.encoded()))
@@ -124,7 +135,7 @@ struct ObjectCode {
         case .balk: return [Self.write(value), wasReset ? completion : failure]
         case .garble: return [Self.write(value + value), completion]
         case .remind:
-            return [Self.call(run.workflowID + "-next", Method.add.rawValue, .started), Self.write(value), completion]
+            return [call(run.workflowID + "-next", Method.add.rawValue, .started), Self.write(value), completion]
         }
     }
 
@@ -132,11 +143,13 @@ struct ObjectCode {
         .recordMarkerCommandAttributes(.init(markerName: ObjectNotes.stateName, details: ["state": value]))
     }
 
-    private static func call(_ id: String, _ method: String, _ style: Style) -> Command {
-        let delay = style == .postponed ? delayMilliseconds : 0
+    private func call(_ id: String, _ method: String, _ style: Style) -> Command {
+        let delay = style == .postponed ? Self.delayMilliseconds : 0
         var child = Temporal.StartChildWorkflowExecutionCommandAttributes(
-            workflowID: id, workflowType: .init(name: className), taskQueue: queue,
-            input: encoded("\(method) \(delay)"), workflowTaskTimeout: WorkflowCode.taskTimeout,
+            workflowID: id, workflowType: .init(name: Self.className),
+            taskQueue: callsSwift ? Self.swiftQueue : Self.queue,
+            input: Self.input(of: method, delay: delay, isOfSwift: callsSwift),
+            workflowTaskTimeout: WorkflowCode.taskTimeout,
             parentClosePolicy: style == .awaited ? .terminate : .abandon)
         if style == .undoing { child.control = ObjectNotes.compensationControl }
         if delay > 0 {

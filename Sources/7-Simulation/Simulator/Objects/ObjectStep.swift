@@ -55,18 +55,31 @@ struct ObjectStep {
         return id
     }
 
-    private func chooseID() -> String { (step[1] == "freshID" ? nil : earlierID) ?? newID() }
+    /// The node can compare the inputs of a Swift class, so a step that repeats an id there repeats its method, too.
+    private func chooseCall(delay: Int64) -> (id: String, method: String) {
+        if step[1] != "freshID", let id = earlierID {
+            guard app.isOfSwift else { return (id, step[2]) }
+            if let first = app.requests[id], first.delay == delay { return (id, first.method) }
+        }
+        let id = newID()
+        app.requests[id] = (step[2], delay)
+        return (id, step[2])
+    }
 
-    private func request(_ id: String, type: String, input: String) -> Temporal.StartWorkflowExecutionRequest {
+    private func request(_ id: String, type: String, input: [UInt8], isOfSwift: Bool)
+        -> Temporal.StartWorkflowExecutionRequest
+    {
         .init(
             namespace: ObjectCode.namespace, workflowID: id, workflowType: .init(name: type),
-            taskQueue: ObjectCode.queue, input: ObjectCode.encoded(input),
+            taskQueue: isOfSwift ? ObjectCode.swiftQueue : ObjectCode.queue, input: input,
             workflowTaskTimeout: WorkflowCode.taskTimeout, requestID: step.tag)
     }
 
     private func call() async {
         let delay = step[3] == "postponed" ? ObjectCode.delayMilliseconds : 0
-        var start = request(chooseID(), type: ObjectCode.className, input: "\(step[2]) \(delay)")
+        let (id, method) = chooseCall(delay: delay)
+        let input = ObjectCode.input(of: method, delay: delay, isOfSwift: app.isOfSwift)
+        var start = request(id, type: ObjectCode.className, input: input, isOfSwift: app.isOfSwift)
         start.requestEagerExecution = step[3] == "eager"
         if delay > 0 { start.workflowStartDelay = .init(milliseconds: delay) }
         if step[3] == "impatient" { start.workflowExecutionTimeout = .init(milliseconds: 200) }
@@ -86,10 +99,14 @@ struct ObjectStep {
     }
 
     private func startCaller() async {
-        var calls = "\(step[3]) \(chooseID()) \(step[2])"
+        let (id, method) = chooseCall(delay: step[3] == "postponed" ? ObjectCode.delayMilliseconds : 0)
+        var calls = "\(step[3]) \(id) \(method)"
         let last: ObjectCode.Style = step.number % 2 == 0 ? .undoing : .started
         if step[4] == "flanked" { calls = "started \(newID("a")) add \(calls) \(last.rawValue) \(newID("z")) add" }
-        var start = request("caller-\(step.tag)", type: "caller", input: calls)
+        // A class in Swift also has callers of another language.
+        let isOfSwift = app.isOfSwift && step.number % 3 != 0
+        let input = isOfSwift ? ObjectCode.encoded(json: "\"\(calls)\"") : ObjectCode.encoded(calls)
+        var start = request("caller-\(step.tag)", type: ObjectCode.callerType, input: input, isOfSwift: isOfSwift)
         start.workflowIDReusePolicy = .rejectDuplicate
         app.callerIDs[step[0], default: []].append(start.workflowID)
         await app.clients.write(start, step)
@@ -138,8 +155,12 @@ struct ObjectStep {
     }
 
     private func reset(_ run: Temporal.WorkflowExecution, toFirstTask: Bool) async {
-        let points = await app.read(run)?.events.filter { $0.eventType == .workflowTaskCompleted }
-        guard let point = toFirstTask ? points?.first : points?.last else { return }
+        guard let base = await app.read(run) else { return }
+        let types: [Temporal.EventType] =
+            base.isOfSwift
+            ? [.markerRecorded, .timerStarted, .startChildWorkflowExecutionInitiated] : [.workflowTaskCompleted]
+        let points = base.events.filter { types.contains($0.eventType) }
+        guard let point = toFirstTask ? points.first : points.last else { return }
         let request = Temporal.ResetWorkflowExecutionRequest(
             namespace: ObjectCode.namespace, workflowExecution: run, reason: step.tag,
             workflowTaskFinishEventID: point.eventID, requestID: step.tag)

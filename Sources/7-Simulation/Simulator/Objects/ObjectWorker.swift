@@ -67,7 +67,7 @@ final class ObjectWorker {
             events = stored.filter { $0.eventID <= task.startedEventID }
         }
         guard events.count == task.startedEventID, events.last?.eventType == .workflowTaskStarted else { return }
-        var request = decide(ObjectCode(run: run, events: events))
+        var request = decide(ObjectCode(run: run, events: events, callsSwift: app.isOfSwift))
         request.taskToken = task.taskToken
         if let history = AssumedHistory(after: task.startedEventID, request.commands.compactMap(\.attributes)) {
             assumptions[run.runID] = (events, history)
@@ -106,7 +106,7 @@ final class ObjectWorker {
             )
             return
         }
-        let decisions = decide(ObjectCode(run: run, events: known.seen + history.events))
+        let decisions = decide(ObjectCode(run: run, events: known.seen + history.events, callsSwift: app.isOfSwift))
         let request = FinishStepRequest(
             taskToken: task.taskToken, namespace: ObjectCode.namespace, stickyQueue: Self.stickyQueue.name,
             decisions: decisions.encoded(), lastEventID: history.lastEventID)

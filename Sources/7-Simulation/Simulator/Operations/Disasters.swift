@@ -42,6 +42,7 @@ final class Disasters {
         else { throw Problem("the logs end at \(survivors.map(\.last)), and \(applied) was applied") }
         simulation.operators.log.record("recovers the disk of \(best.member.host) at index \(best.last.index)")
         if best.last.index > applied { simulation.checker.groups.didMissEntries() }
+        simulation.checker.owners?.forgetRuns()
         first.disk.replaceContents(with: best.member.disk)
         return try open(first.disk)
     }

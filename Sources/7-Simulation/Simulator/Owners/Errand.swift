@@ -4,6 +4,7 @@ import RaftoralRuntime
 struct Errand: Workflow {
     enum Chore: String, Codable, CaseIterable {
         case threeSteps, slowSteps, parallelSteps, flakyStep, singleAttempt, boundStep, threadStep
+        case queuedSteps, streamingStep
         case nap, awaitedSignal, awaitedUpdate, ownChild
         /// The next run has the remaining chores.
         case nextRun
@@ -15,10 +16,22 @@ struct Errand: Workflow {
 
         var stepCount: Int {
             switch self {
-            case .threeSteps, .slowSteps, .parallelSteps: 3
-            case .flakyStep, .singleAttempt, .boundStep, .threadStep, .trapInStep: 1
+            case .threeSteps, .slowSteps, .parallelSteps, .queuedSteps: 3
+            case .flakyStep, .singleAttempt, .boundStep, .threadStep, .streamingStep, .trapInStep: 1
             case .nap, .awaitedSignal, .awaitedUpdate, .ownChild, .nextRun, .trapInCode: 0
             }
+        }
+    }
+
+    /// The same code under a limit.
+    struct Limited: Workflow {
+        static let workflowType = "limitedErrand"
+        static let runLimit = WorkflowLimit(2)
+
+        let errand: Errand
+
+        func run(_ chores: [Chore], _ context: Context<Self>) async throws -> [UInt64] {
+            try await errand.work(chores, context)
         }
     }
 
@@ -30,12 +43,18 @@ struct Errand: Workflow {
     static let newBuild: UInt32 = 2
     static let go = WorkflowSignal<Int>("go")
     static let double = UpdateDefinition<Int, Int>("double")
+    static let queue = StepQueue("counter", limit: 2, rate: 50)
+    static let stepQueues = [queue]
+    /// A streaming step emits its receipt so often.
+    static let emittedCount = 3
 
     let effects: SideEffects
 
     static func register(in registry: inout WorkflowRegistry, build: UInt32, _ effects: SideEffects) {
         let errand = Errand(effects: effects)
+        registry.app = "errands"
         registry.register(errand)
+        registry.register(Limited(errand: errand))
         if build == newBuild { registry.register(workflowType, version: newBuild) { try await errand.work($1, $0) } }
     }
 
@@ -59,11 +78,16 @@ struct Errand: Workflow {
                 receipts.append(try await context.step(name, id: number) { try await act(for: milliseconds, context) })
             }
             return receipts
-        case .parallelSteps:
+        case .parallelSteps, .queuedSteps:
             return try await withThrowingTaskGroup(of: UInt64.self) { group in
                 for number in 0..<chore.stepCount {
                     group.addTask {
-                        try await context.step(name, id: number) { try await act(for: 150 * number, context) }
+                        try await context.step(name, id: number, queue: chore == .queuedSteps ? Self.queue : nil) {
+                            let attempt = chore == .queuedSteps ? RaftoralRuntime.StepAttempt.current : nil
+                            if let attempt { effects.onQueuedAttempt(attempt, true) }
+                            defer { if let attempt { effects.onQueuedAttempt(attempt, false) } }
+                            return try await act(for: 100 * number, context)
+                        }
                     }
                 }
                 var receipts: [UInt64] = []
@@ -92,6 +116,7 @@ struct Errand: Workflow {
                     }
                 ]
             }
+        case .streamingStep: return [try await context.step(name) { try await stream(context) }]
         case .threadStep: return [try await context.step(name, on: .threadPool) { try await act(for: 0, context) }]
         case .trapInStep:
             return [
@@ -110,6 +135,15 @@ struct Errand: Workflow {
         case .nextRun: break
         }
         return []
+    }
+
+    private func stream(_ context: WorkflowContext) async throws -> UInt64 {
+        let receipt = try await act(for: 0, context)
+        for _ in 0..<Self.emittedCount {
+            try await context.pause(for: .milliseconds(150))
+            context.emit(receipt)
+        }
+        return receipt
     }
 
     private func act(for milliseconds: Int, isSingle: Bool = false, _ context: WorkflowContext) async throws -> UInt64 {

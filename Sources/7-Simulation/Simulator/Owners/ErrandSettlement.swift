@@ -2,6 +2,7 @@ import Foundation
 import RaftoralAuditor
 import RaftoralBase
 import RaftoralMessages
+import RaftoralModel
 import RaftoralRuntime
 import RaftoralTemporalMessages
 
@@ -70,7 +71,7 @@ final class ErrandSettlement {
         let chores = Self.decode([Errand.Chore].self, run.input) ?? []
         guard run.summary.status == .running else {
             judge(run, chores)
-            return true
+            return await judgeStreams(of: run)
         }
         if chores.contains(where: Errand.Chore.poisonous.contains), !run.summary.stalled.isEmpty { return true }
         await release(run)
@@ -121,6 +122,34 @@ final class ErrandSettlement {
         if !run.summary.isContinued, Self.decode([UInt64].self, run.result)?.sorted() != receipts {
             report(.decisionsFollowHistory, "has a result that does not follow from its records \(receipts)")
         }
+    }
+
+    /// A reader discards the values of a step whenever an attempt begins anew. Returns false if the history cannot be read.
+    private func judgeStreams(of run: DescribeWorkflowResponse) async -> Bool {
+        let steps = run.checkpoints.filter {
+            $0.key.hasPrefix(Errand.Chore.streamingStep.rawValue) && $0.failure.isEmpty
+        }
+        guard !steps.isEmpty else { return true }
+        let execution = Temporal.WorkflowExecution(workflowID: run.summary.workflowID, runID: run.summary.runUUID)
+        guard let events = await caller.history(of: execution, in: Errand.namespace) else { return false }
+        var streams: [String: [UInt64]] = [:]
+        for event in events {
+            guard case .workflowExecutionSignaledEventAttributes(let signal) = event.attributes, event.isStreamBatch,
+                let payloads = try? Temporal.Payloads(decoding: signal.input).payloads.map({ Payload(data: $0.data) }),
+                let label = StreamLabel(json: payloads.first?.data ?? [])
+            else { continue }
+            if label.sequence == 1 { streams[label.step] = [] }
+            streams[label.step, default: []] += Self.decode([UInt64].self, payloads.dropFirst().first) ?? [0]
+        }
+        for step in steps {
+            let emitted = [UInt64](repeating: Self.decode(UInt64.self, step.value) ?? 0, count: Errand.emittedCount)
+            guard streams[step.key] != emitted else { continue }
+            outside.auditor.report(
+                .streamsFollowResults, of: execution.workflowID,
+                "\(step.key) of \(execution.workflowID) has emitted \(emitted), and its stream is \(streams[step.key] ?? [])"
+            )
+        }
+        return true
     }
 
     private static func decode<Value: Decodable>(_ type: Value.Type, _ payload: Payload?) -> Value? {

@@ -24,7 +24,8 @@ final class Errands {
         let id = "errand-\(step.tag)"
         let chores = step.words.dropFirst(2).compactMap(Errand.Chore.init)
         let request = StartWorkflowRequest(
-            workflowID: id, type: Errand.workflowType, version: UInt32(step[0]) ?? 1, input: Self.json(chores),
+            workflowID: id, type: step[0] == "limited" ? Errand.Limited.workflowType : Errand.workflowType,
+            version: UInt32(step[0]) ?? 1, input: Self.json(chores),
             requestID: step.tag, namespace: Errand.namespace)
         guard await clients.write(request, step) != nil else { return }
         startEras[id] = clients.outside.era

@@ -2,18 +2,22 @@ import RaftoralBase
 
 extension Action {
     private static let chore = Parameter.word(Errand.Chore.harmless.map(\.rawValue))
-    private static let version = Parameter.word(["1", "1", "2"])
 
     static let ofOwners: [Action] = [
         // It holds for the whole plan. Only `OwnerPlanner` draws it.
         cluster(
             "useOwners", .owners, rarely: .init(counts: 0...0),
-            [.word(["1", "2", "3"]), .word(OwnerSetup.Nodes.allCases.map(\.rawValue))]
+            [
+                .word(["1", "2", "3"]), .word(OwnerSetup.Nodes.allCases.map(\.rawValue)),
+                .word(["sdkObjects", "swiftObjects"]),
+            ]
         ) { _, _ in },
-        client("startErrand", .owners, weight: 16, [version, chore, chore, chore]) { await $0.errands?.start($1) },
+        client("startErrand", .owners, weight: 16, [.word(["1", "1", "2", "limited"]), chore, chore, chore]) {
+            await $0.errands?.start($1)
+        },
         client(
             "startPoison", .owners, rarely: .init(counts: 0...1, percents: 0...70),
-            [version, .word(Errand.Chore.poisonous.map(\.rawValue))]
+            [.word(["1", "2"]), .word(Errand.Chore.poisonous.map(\.rawValue))]
         ) { await $0.errands?.start($1) },
         client("hinderErrand", .owners, weight: 1, [.word(["byCancellation", "byTermination", "byPause"])]) {
             await $0.errands?.hinder($1)

@@ -30,8 +30,11 @@ final class OwnerChecker {
         /// Nil unless a fault has stalled the run in its present epoch.
         var resumption: Temporal.UnpauseWorkflowExecutionRequest?
         var isStalled = false
+        /// It has neither ended nor stalled.
+        var isActive = true
     }
 
+    private(set) lazy var limits = DeclaredLimitChecker(self)
     private unowned let fleet: RemoteOwners
     /// The keys tell a run from one that a restore has lost, and that had the same id.
     private var runs: [StepKeys: RunNotes] = [:]
@@ -41,12 +44,19 @@ final class OwnerChecker {
 
     init(_ fleet: RemoteOwners) { self.fleet = fleet }
 
-    private func fail(_ rule: String, _ detail: String) { fleet.cluster.checker.fail(rule, detail) }
+    var nodes: InvariantChecker { fleet.cluster.checker }
+
+    private func fail(_ rule: String, _ detail: String) { nodes.fail(rule, detail) }
+
+    func isCurrent(_ attempt: RaftoralRuntime.StepAttempt) -> Bool {
+        runs[attempt.keys].map { $0.isActive && $0.epoch == attempt.epoch } ?? false
+    }
 
     /// The cluster has gone back in time.
     func forgetRuns() {
         runs = [:]
         trapCounts = [:]
+        limits.end()
     }
 
     var resumptions: [Temporal.UnpauseWorkflowExecutionRequest] {
@@ -58,6 +68,7 @@ final class OwnerChecker {
     /// To be called when an entry is applied for the first time.
     func observe(_ effects: [Effect], of entry: AppliedObservation) {
         guard let machine = entry.machine as? EngineMachine else { return }
+        limits.observe(machine.engine, at: entry.entry.index)
         for effect in effects {
             if let run = machine.run(effect.observedRun) { observe(effect, of: run, machine.engine) }
         }
@@ -68,6 +79,7 @@ final class OwnerChecker {
         var notes = runs.removeValue(forKey: keys) ?? RunNotes()
         defer { runs[keys] = notes }
         notes.epoch = run.epoch
+        notes.isActive = run.status == .running && run.stalled.isEmpty
         if run.owner.isWorker { notes.lastWorker = run.owner }
         if case .checkpointRecorded(_, let position) = effect, run.hasRecord(at: position) {
             notes.recordedPositions.insert(position)

@@ -22,7 +22,7 @@ struct OwnerPlanner {
         return plan
     }
 
-    /// It has the troubles of the cluster, errands, and of the casts only their Swift workflows.
+    /// It has the troubles of the cluster, errands, perhaps objects, and of the casts only their Swift workflows.
     private mutating func drawOwnPlan(seed: UInt64, shards: Bool?) -> Plan {
         var plan = Planner.plan(seed: seed, features: drawOtherFeatures(hasGroups: shards), shards: shards)
         let end = max(1, plan.steps.last?.milliseconds ?? 0)
@@ -30,7 +30,8 @@ struct OwnerPlanner {
         plan.steps = plan.steps.compactMap { step in
             if step.words[0] == "startSwift" { swiftIDs.insert(step[0]) }
             let isKept =
-                step.action?.feature.isOfCluster == true || swiftIDs.contains(step[0]) && step.words[0] != "start"
+                step.action.map { $0.feature.isOfCluster || $0.feature == .objects } == true
+                || swiftIDs.contains(step[0]) && step.words[0] != "start"
             let time = step.milliseconds * Self.planMilliseconds / end
             return isKept ? Plan.Step(number: step.number, milliseconds: time, words: step.words) : nil
         }
@@ -43,7 +44,7 @@ struct OwnerPlanner {
         let sharesPerMille: KeyValuePairs<Feature, Int> = [
             .splits: hasGroups == false ? 0 : 400, .backups: 450, .proposalFaults: 250, .distances: 200,
             .promotions: 80,
-            .swift: 400, .terminations: 300, .pauses: 400, .outages: 400,
+            .swift: 400, .terminations: 300, .pauses: 400, .outages: 400, .objects: 300,
         ]
         for (feature, share) in sharesPerMille where random.chance(perMille: share) { drawn.insert(feature) }
         return drawn
@@ -65,7 +66,10 @@ struct OwnerPlanner {
         var source = StepSource([.owners], for: Cast(number: 1), count: count, in: plan, seed: random.next())
         for time in (0..<count).map({ _ in random.draw(0...end) }).sorted() { source.addNext(to: &own, at: time) }
         let nodes: OwnerSetup.Nodes = random.chance(perMille: 700) ? .bareNodes : .mixedNodes
-        let setup = ["useOwners", "\(random.pick([1, 2, 2, 3]) ?? 1)", nodes.rawValue]
+        let setup = [
+            "useOwners", "\(random.pick([1, 2, 2, 3]) ?? 1)", nodes.rawValue,
+            random.chance(perMille: 800) ? "swiftObjects" : "sdkObjects",
+        ]
         let last = plan.steps.map(\.number).max() ?? 0
         var added = own.steps.map {
             Plan.Step(number: last + $0.number, milliseconds: $0.milliseconds, words: $0.words)
@@ -86,6 +90,7 @@ extension Plan {
         }
     }
 
+    var hasSwiftObjects: Bool { hasObjects && has("swiftObjects") }
     var hasErrands: Bool { has("startErrand", "startPoison") }
 }
 

@@ -29,6 +29,7 @@ final class RemoteOwners {
             checker.willTrap(in: runUUID, on: current)
             current?.trap()
         }
+        cluster.effects.onQueuedAttempt = { [unowned self] in checker.limits.note($0, isOpen: $1) }
         watchCluster()
         resumeLater()
     }
@@ -45,7 +46,7 @@ final class RemoteOwners {
 
     func makeRuntime(for machine: RemoteOwner, _ environment: Environment) -> RemoteRuntime {
         var registry = cluster.registry
-        Errand.register(in: &registry, build: build, cluster.effects)
+        if machine.namespace == Errand.namespace { Errand.register(in: &registry, build: build, cluster.effects) }
         var limits = Limits()
         limits.client.resolveMilliseconds = 2_000
         // A worker with little room parks the runs that wait.

@@ -225,6 +225,8 @@ let package = Package(
         program("heartbeat", "Examples/Heartbeat", "Raftoral"),
         // The program of docs/swift/workers.md.
         program("welcome-worker", "Examples/Worker", "Worker"),
+        // The program of docs/swift/limits.md.
+        program("report-worker", "Examples/Limits", "Worker"),
         // The program of docs/tutorials/swift.md.
         program("payroll", "Examples/Payroll", "Raftoral"),
         // The program of docs/swift/workflows.md.

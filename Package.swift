@@ -151,8 +151,8 @@ func shims(_ path: String, _ modules: String = "") -> Target {
     .target(name: targetName(moduleName(path)), dependencies: dependencies(modules), path: path)
 }
 
-/// The headers of a library that is installed.
-func library(_ folder: String, pkgConfig: String, debian package: String) -> Target {
+/// The headers of a library that is installed. Without `pkgConfig`, its module map says what to link.
+func library(_ folder: String, pkgConfig: String? = nil, debian package: String) -> Target {
     .systemLibrary(
         name: targetName(folder), path: "CSystemShims/\(folder)", pkgConfig: pkgConfig, providers: [.apt([package])])
 }
@@ -198,14 +198,15 @@ let package = Package(
     targets: [
         library("CUV", pkgConfig: "libuv", debian: "libuv1-dev"),
         library("CNGHTTP2", pkgConfig: "libnghttp2", debian: "libnghttp2-dev"),
-        library("CSQLite", pkgConfig: "sqlite3", debian: "libsqlite3-dev"),
         library("CProtobuf", pkgConfig: "libprotobuf-c", debian: "libprotobuf-c-dev"),
         library("COpenSSL", pkgConfig: "openssl", debian: "libssl-dev"),
         library("CZlib", pkgConfig: "zlib", debian: "zlib1g-dev"),
-        library("CZstd", pkgConfig: "libzstd", debian: "libzstd-dev"),
-        library("CExpat", pkgConfig: "expat", debian: "libexpat1-dev"),
         // It has no file for pkg-config.
-        .systemLibrary(name: "RaftoralCHTTPParser", path: "CSystemShims/CHTTPParser"),
+        library("CHTTPParser", debian: "libhttp-parser-dev"),
+        // Only nodes need these. SwiftPM would warn clients and workers of a missing file for pkg-config.
+        library("CSQLite", debian: "libsqlite3-dev"),
+        library("CZstd", debian: "libzstd-dev"),
+        library("CExpat", debian: "libexpat1-dev"),
         shims("CSystemShims/CUVShims", "CUV"),
         shims("CSystemShims/CCurlShims"),
         shims("CSystemShims/CRequestCheck"),

@@ -21,15 +21,14 @@ archive() { # NAME FLAGS…: the package, and what links it statically
 libuv=libuv_a.a
 [ -f "$(pkg-config --variable=libdir libuv)/$libuv" ] || libuv=libuv.a
 archive libuv -l:$libuv -lpthread -ldl -lrt
-archive sqlite3 -l:libsqlite3.a -lm -l:libz.a
 archive zlib -l:libz.a
-archive libzstd -l:libzstd.a
-archive expat -l:libexpat.a
 archive libprotobuf-c -l:libprotobuf-c.a
 # Debian 13 builds OpenSSL with compression.
 archive openssl -l:libssl.a -l:libcrypto.a -l:libz.a -l:libzstd.a -ldl -lpthread
-# http-parser has no .pc file. The linker finds its archive in the folder of the next line before the system's shared library.
-ln -sf "$("$(command -v clang || command -v cc)" -print-file-name=libhttp_parser.a)" "$out/lib/libhttp_parser.a"
+# Package.swift names no .pc file for these. The linker finds their archives in this folder before the system's shared libraries.
+for name in http_parser sqlite3 zstd expat; do
+    ln -sf "$("$(command -v clang || command -v cc)" -print-file-name="lib$name.a")" "$out/lib/lib$name.a"
+done
 # As an object file, because the linker searches no archive for what Swift's runtime needs after it.
 [ "$out/lib/glibc_compat.o" -nt scripts/packaging/glibc_compat.c ] ||
     "$(command -v clang || command -v cc)" -O2 -fPIC -fno-math-errno -c scripts/packaging/glibc_compat.c -o "$out/lib/glibc_compat.o"

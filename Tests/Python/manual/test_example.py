@@ -37,7 +37,7 @@ def test_caller(program, processes):
         assert (done.returncode, done.stdout) == (0, "fibonacci(20) = 6765\ncolor = green\n"), done.stderr
 
 
-@pytest.mark.parametrize(("name", "has_node"), [("greeter", True), ("caller", False)])
+@pytest.mark.parametrize(("name", "has_node"), [("greeter", True), ("caller", False), ("welcome-worker", False)])
 def test_only_a_program_with_a_node_links_its_modules_and_libraries(program, name, has_node):
     def listed(*command):
         return subprocess.run([*command, program.parent / name], capture_output=True, text=True, check=True, timeout=300).stdout

@@ -134,3 +134,24 @@ def test_a_module_takes_what_only_its_calls_need(generate, tmp_path):
 def test_an_exception_that_names_no_type(generate):
     error, _ = generate(CALLS, RARE_MODULE + 'except = ["Gone"]')
     assert "`except` names Gone, but no type has this name in Swift" in error
+
+
+CORE = '[core]\nmodule = "Core"\nimports = []\n'
+
+
+def test_the_core_takes_its_types_with_all_that_they_need(generate, tmp_path):
+    error, main = generate(CALLS, TABLE + CORE + 'files = []\ntypes = ["RunRequest"]')
+    assert not error
+    core = (tmp_path / "modules/Core/some.pb.swift").read_text()
+    assert re.findall(r"public (?:struct|enum) (\w+)", core) == ["Shared", "RunRequest", "RunResponse", "RunsPath"]
+    assert re.findall(r"public (?:struct|enum) (\w+)", main) == ["Detail", "Wanted", "ListRequest", "ListResponse"]
+    assert "@_exported import RaftoralCore" in main
+
+
+def test_the_core_takes_whole_files(generate):
+    assert generate(CALLS, TABLE + CORE + 'files = ["some.proto"]\ntypes = []') == ("", "")
+
+
+def test_a_core_that_names_no_type(generate):
+    error, _ = generate(CALLS, TABLE + CORE + 'files = []\ntypes = ["Gone"]')
+    assert "`core` names Gone, which is neither a type in Swift nor a file" in error

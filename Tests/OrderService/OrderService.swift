@@ -14,6 +14,7 @@ struct OrderService {
                order-service --replay FILE
                order-service --stream ID --peers HOST:PORT [--after CURSOR]
         Workers and replays take --store FOLDER or --store s3://BUCKET/PREFIX.
+        With --objects JSON, it has the code of Objects.swift instead, and --check replays the open runs with that.
         """
 
     static func main() async throws {
@@ -26,6 +27,8 @@ struct OrderService {
             } catch { print("\(error)") }
         } else if let id = flag("--stream"), let peer = flag("--peers").flatMap({ HostPort($0) }) {
             try await Interop.printStream(of: id, at: [peer])
+        } else if CommandLine.arguments.contains("--check") {
+            try await checkBank()
         } else if let peers = flag("--worker") {
             try await serveAsWorker(of: peers.split(separator: ",").compactMap { HostPort(String($0)) })
         } else if let address = flag("--address").flatMap({ HostPort($0) }) {
@@ -36,6 +39,7 @@ struct OrderService {
     }
 
     private static func register(in workflows: inout WorkflowRegistry) throws {
+        guard BankOptions.given == nil else { return try workflows.registerBank() }
         let world = World(path: "world")
         workflows.register(BuyOrder(world: world, sendsReceipts: flag("--release") == "2"))
         workflows.register(Shipment(world: world))
@@ -49,10 +53,18 @@ struct OrderService {
         workflows.register(Wages(world: world))
     }
 
+    private static func checkBank() async throws {
+        let thread = try LoopThread()
+        let report = try await withBankClient { try await $0.checkReplay(on: thread.loop, workflows: register) }
+        await thread.end()
+        print(report)
+        exit(report.checkedCount > 0 && report.divergences.isEmpty ? 0 : 1)
+    }
+
     private static func serveAsWorker(of peers: [HostPort]) async throws {
         var registry = WorkflowRegistry()
-        try register(in: &registry)
         registry.store = try await Interop.store
+        try register(in: &registry)
         let configuration = WorkerConfiguration(peers: peers, namespace: flag("--namespace") ?? "default")
         // Left alone, it ends.
         alarm(3600)

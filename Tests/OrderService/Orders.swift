@@ -18,11 +18,13 @@ enum OrderError: Error, Codable {
 struct World: Sendable {
     let path: String
 
-    func act(_ verb: String, _ order: String, _ key: StepToken) throws {
+    func act(_ verb: String, _ order: String, _ key: StepToken) throws { try append("\(verb) \(order) \(key)") }
+
+    func append(_ text: String) throws {
         let file = open(path, O_WRONLY | O_APPEND | O_CREAT, 0o600)
         guard file >= 0 else { throw CocoaError(.fileWriteUnknown) }
         defer { close(file) }
-        let line = Array("\(verb) \(order) \(key)\n".utf8)
+        let line = Array("\(text)\n".utf8)
         guard write(file, line, line.count) == line.count else { throw CocoaError(.fileWriteUnknown) }
     }
 }

@@ -35,6 +35,7 @@ def pytest_configure(config):
     run_options.read(config)
     config.addinivalue_line("markers", "long: the test, or its whole file, takes half a minute or more, so the file starts early")
     config.addinivalue_line("markers", "variant: a further case of a kind of check; runs only with RAFTORAL_VARIANTS=all")
+    config.addinivalue_line("markers", "not_for(*languages, reason): a conformance case that has no meaning in these languages")
     os.environ.setdefault("RAFTORAL", str(REPOSITORY / ".build/debug/raftoral"))
     # The developer's own would send the program and the SDKs to another server.
     for name in [name for name in os.environ if name.startswith("TEMPORAL_") and "VERSION_CHECK" not in name]:

@@ -14,6 +14,8 @@ const balance = ({ cents, log, tier }) => ({ cents, log, ...(OPTIONS.model && { 
 const accounts = app.object(OPTIONS.queue, () => balance({ cents: 0, log: [], tier: "basic" }), {
   schema: schemaOf((value) => ({ value: balance(value) })),
 });
+const abroad = OPTIONS.abroad && app.remoteObject(OPTIONS.abroad.name, { queue: OPTIONS.abroad.queue });
+const performAbroad = abroad?.remoteMethod("do");
 
 function effect({ workflowId: id }, what) {
   appendFileSync("ledger", `${JSON.stringify({ id, what })}\n`);
@@ -25,6 +27,7 @@ const bound = (key, { delay, timeout, ...others }) =>
 
 async function outside(action, key, options, orders) {
   try {
+    if (action === "abroad") return await performAbroad.of(key).options(options).call(orders);
     if (action !== "keys") return await (action === "read" ? accounts.read(key) : bound(key, options).call(orders));
     const keys = [];
     for await (const one of accounts.keys({ prefix: key })) keys.push(one);
@@ -58,6 +61,8 @@ const ORDERS = {
     ),
   call: (ctx, key, options, orders) => ctx.child(bound(key, options), orders),
   start: (ctx, key, options, orders) => ctx.startChild(bound(key, options), orders),
+  abroad: (ctx, key, options, orders) => ctx.child(performAbroad.of(key).options(options), orders),
+  "read abroad": (ctx, key) => ctx.read(abroad, key),
   child: (ctx, orders) => ctx.child(script, orders),
   detach: (ctx, orders) => ctx.startChild(script, orders),
   map: (ctx, lists) => ctx.map(script, lists, { limit: 2 }),

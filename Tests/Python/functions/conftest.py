@@ -8,17 +8,23 @@ RELEASES = Path(__file__).resolve().parents[2] / "Releases"
 
 
 def pytest_collection_modifyitems(config, items):
-    """With another runtime, only the cases of its language run."""
+    """Leaves out the cases that have no meaning in a language. With another runtime, only the cases of its language run."""
     from functions.sites import RUNTIMES
 
     def languages(item):
         """A file for one language has it in its name."""
         return [*item.path.stem.split("_"), hasattr(item, "callspec") and item.callspec.params.get("language")]
 
-    if RUNTIMES:
-        others = {item for item in items if RUNTIMES.keys().isdisjoint(languages(item))}
-        config.hook.pytest_deselected(items=list(others))
-        items[:] = [item for item in items if item not in others]
+    def is_meaningless(item):
+        case = item.callspec.params if hasattr(item, "callspec") else {}
+        language = str(case.get("language"))
+        # Swift has no cache to turn off.
+        is_uncached = language.startswith("swift") and case.get("cache_size") == 0
+        return is_uncached or any(language in mark.args for mark in item.iter_markers("not_for"))
+
+    others = {item for item in items if is_meaningless(item) or (RUNTIMES and RUNTIMES.keys().isdisjoint(languages(item)))}
+    config.hook.pytest_deselected(items=list(others))
+    items[:] = [item for item in items if item not in others]
 
 
 @pytest.fixture(scope="module")

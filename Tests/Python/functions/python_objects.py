@@ -1,6 +1,7 @@
-"""The objects of the conformance cases, as Tests/TypeScript/objects.js has them. As a program, it serves them.
+"""The objects of the conformance cases, as Tests/TypeScript/objects.js and Tests/OrderService/Objects.swift have them.
 
-The app is not strict, and chooses that steps fail: neither may affect a method. With the option `model`, the state has a further field.
+As a program, it serves them. The app is not strict, and chooses that steps fail: neither may affect a method. With the option
+`model`, the state has a further field. The option `abroad` names the class of another worker.
 """
 
 import asyncio
@@ -30,6 +31,9 @@ class Balance:
 
 # The tests of one server share its namespace, so each names the class after its queue.
 accounts = app.object(OPTIONS["queue"], Balance)
+if "abroad" in OPTIONS:
+    abroad = app.remote_object(OPTIONS["abroad"]["name"], queue=OPTIONS["abroad"]["queue"], type=Balance)
+    do_abroad = abroad.remote_method("do")
 
 
 def effect(what: str) -> None:
@@ -55,7 +59,9 @@ async def outside(action: str, key: str, options: dict, orders: list):
     try:
         if action == "keys":
             return [one async for one in accounts.keys(prefix=key)]
-        return vars(await accounts.read(key)) if action == "read" else await do.of(key).options(**options).call(orders)
+        if action == "read":
+            return vars(await accounts.read(key))
+        return await (do_abroad if action == "abroad" else do).of(key).options(**options).call(orders)
     except Exception as error:  # noqa: BLE001
         return f"refused: {error}"
 
@@ -105,6 +111,10 @@ async def obey(ctx, order):
             return None
         case ["call" | "start" as how, key, options, orders]:
             return await (ctx.child if how == "call" else ctx.start_child)(do.of(key).options(**options), orders)
+        case ["abroad", key, options, orders]:
+            return await ctx.child(do_abroad.of(key).options(**options), orders)
+        case ["read abroad", key]:
+            return vars(await ctx.read(abroad, key))
         case ["child" | "detach" as how, orders]:
             return await (ctx.child if how == "child" else ctx.start_child)(script, orders)
         case ["map", lists]:

@@ -82,13 +82,20 @@ class Site(contextlib.ExitStack):
         command = command_of(language or self.language, given.get("program", "worker"), packages)
         if "step_calls" in given:
             command = ["env", f"RAFTORAL_STEP_CALLS={given['step_calls']}", *command]
-        self.processes.started.append(worker := Program([*command, json.dumps(given, default=str)], self.folder))
-        self.callback(lambda: print(worker.err.text[-3000:]))
+        worker = self.launch(command, given)
         wait_for("the worker serves", lambda: "serving" in worker.out.text or not worker.is_running)
         return worker
 
+    def launch(self, command, options):
+        self.processes.started.append(program := Program([*command, json.dumps(options, default=str)], self.folder))
+        self.callback(lambda: print(program.err.text[-3000:]))
+        return program
+
+    def function(self, name):
+        return self.app.remote(name, queue=self.queue)
+
     def start(self, name, *arguments, **options):
-        return self.client.start(self.app.remote(name, queue=self.queue).options(**options), *arguments)
+        return self.client.start(self.function(name).options(**options), *arguments)
 
     def result(self, name, *arguments):
         return self.start(name, *arguments).result(timeout=PATIENCE)

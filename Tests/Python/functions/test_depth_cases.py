@@ -12,7 +12,7 @@ from functions.pauses import await_pause
 from functions.sites import failure, needs_raftoral, result
 
 pytestmark = needs_raftoral
-bank, banks = fixtures.bank, fixtures.banks
+bank, banks, language = fixtures.bank, fixtures.banks, fixtures.language
 EXCESS = f"nested more than {VALUE_DEPTH_MAX} levels"
 
 
@@ -45,7 +45,7 @@ def test_an_argument_at_the_limit_arrives_and_a_deeper_one_is_refused(bank):
 
 
 def test_a_deep_answer_to_a_paused_step_is_refused(bank):
-    await_pause(bank, run := bank.begin("answer", ["step", "down"]), "OSError" if bank.language == "python" else "Error")
+    await_pause(bank, run := bank.begin("answer", ["step", "down"]), {"python": "OSError", "typescript": "Error"}.get(bank.language, "Outage"))
     [step] = run.describe().steps
     with pytest.raises(raftoral.CallError, match=EXCESS):
         run.complete_step(step.pause, nested(VALUE_DEPTH_MAX + 1))

@@ -2,19 +2,21 @@
 
 import itertools
 
+import owners_pb2
 import pytest
 
 from functions import banks as fixtures
-from functions.banks import RECEIVE, Bank, add, call, start
+from functions.banks import RECEIVE, SWIFT_NODE, SWIFT_WORKER, Bank, add, call, start
 from functions.sites import IS_LONG, failure, needs_raftoral, result
 from sharding.groups import Groups
 from support.grpc_proxy import Proxy
 from support.nodes import wait_for
 
 pytestmark = [needs_raftoral, pytest.mark.long]
-bank, banks = fixtures.bank, fixtures.banks
+bank, banks, language = fixtures.bank, fixtures.banks, fixtures.language
 
 
+@pytest.mark.not_for(SWIFT_NODE, reason="a node executes only the runs of its own group")
 def test_calls_keep_their_order_across_shards_and_every_node_reads_their_results(processes, language):
     groups = Groups(processes, 3 if IS_LONG else 1)
     groups.add("other")
@@ -32,7 +34,8 @@ def test_calls_keep_their_order_across_shards_and_every_node_reads_their_results
 
 def test_a_failure_keeps_no_write_and_passes_through_two_callers(bank):
     error = failure(bank.start("script", [call("outer", add(1), start("aside", add(3)), call("inner", add(2), ["fail"]))]))
-    assert (error.type, error.message, error.details) == ("Declined", "no", ({"code": 7},))
+    # The type of a Swift error is that of its workflow's `Failure`.
+    assert (error.message, error.details) == ("no", ({"code": 7},)) and (bank.is_swift or error.type == "Declined")
     assert [bank.do(key, add(0)) for key in ("outer", "inner", "aside")] == [[0], [0], [3]]
 
 
@@ -52,7 +55,7 @@ def test_a_cancelled_caller_learns_the_outcome(bank, waits_again):
     source, target = f"source-{waits_again}", f"target-{waits_again}"
     caller = bank.begin(source, call(target, add(1), ["survive"], id="a"), add(-1), *[RECEIVE] * waits_again)
     bank.await_events(caller, "child_workflow_execution_started")
-    bank.await_events(bank.handle(target, "a"), "workflow_task_completed")
+    bank.await_receive(bank.handle(target, "a"))
     caller.cancel()
     if waits_again:
         assert failure(caller).type == "Cancelled" and bank.cents(source, target) == [0, 1]
@@ -69,10 +72,12 @@ def test_a_cancelled_joiner_waits_for_the_outcome(bank):
     assert result(joiner) == [[1, None]]
 
 
+@pytest.mark.not_for(SWIFT_NODE, reason="the commands of a node pass no proxy")
 def test_a_transfer_that_is_cancelled_at_any_event_loses_no_money(processes, address, language, cache_size):
     def cancel_around(sent):
-        """Each event follows from a workflow task, of the transfer or of a call."""
-        if sent.method != "RespondWorkflowTaskCompleted" or not plans:
+        """Each event follows from a workflow task or a Swift worker's command, of the transfer or of a call."""
+        has_commands = sent.method == "ExchangeRuns" and owners_pb2.ExchangeRunsRequest.FromString(sent.data).commands
+        if not (has_commands or sent.method == "RespondWorkflowTaskCompleted") or not plans:
             return None
         handle, countdown, is_before = plans[-1]
         if (is_due := next(countdown) == 0) and is_before:
@@ -87,9 +92,9 @@ def test_a_transfer_that_is_cancelled_at_any_event_loses_no_money(processes, add
         bank.worker(address=proxy.address)
         bank.do("ada", add(100))
         for target, task, is_before in itertools.product(["bob", "closed"], range(10), [True, False]):
-            handle = bank.client.handle(bank.app.remote("transfer", queue=bank.queue), f"{bank.queue}-{len(plans)}")
+            handle = bank.client.handle(bank.function("transfer"), f"{bank.queue}-{len(plans)}")
             plans.append((handle, itertools.count(task, -1), is_before))
-            run = bank.start("transfer", "ada", target, 1, id=handle.id)
+            run = bank.transfer("ada", target, 1, id=handle.id)
             wait_for("the end", lambda run=run: run.status() != "running")
             moved += run.status() == "completed"
             assert bank.cents("ada", "bob", "closed") == [100 - moved, moved, 0], (target, task, is_before)
@@ -133,13 +138,13 @@ def test_a_caller_that_is_reset_joins_its_calls(bank, key):
         bank.reset(caller)
     else:
         bank.command("workflow", "reset", caller.id, "--to", "first-task", "--allow-repeats", "--yes")
-    assert result(bank.client.handle(bank.app.remote("script", queue=bank.queue), caller.id)) == before
+    assert result(bank.client.handle(bank.function("script"), caller.id)) == before
     assert bank.cents(key) == [3]
 
 
 def test_a_caller_is_not_reset_to_before_the_calls_of_its_saga(bank):
     bank.script(call("payer", add(1)))
-    result(caller := bank.start("transfer", "payer", "payee", 1))
+    result(caller := bank.transfer("payer", "payee", 1))
     words = "workflow", "reset", caller.id, "--to", "first-task", "--allow-repeats", "--yes", "--address", bank.address
     code, output, errors = bank.processes.run(*words)
     assert code and "a saga has called" in output + errors
@@ -147,7 +152,7 @@ def test_a_caller_is_not_reset_to_before_the_calls_of_its_saga(bank):
 
 
 def test_a_child_that_starts_again_stalls_at_the_call_that_its_former_run_has_undone(bank):
-    script = bank.app.remote("script", queue=bank.queue)
+    script = bank.function("script")
     parent = bank.start("script", [RECEIVE, ["child", [RECEIVE, ["lend", "lender", [RECEIVE]]]]])
     parent.signal("go")
     [started] = bank.await_events(parent, "child_workflow_execution_started")
@@ -174,3 +179,28 @@ def test_a_call_that_is_reset_reads_the_state_again(bank):
     bank.command("workflow", "reset", holder.id, "--to", "first-task", "--yes")
     holder.signal("go")
     assert result(holder) == [11, None]
+
+
+@pytest.mark.parametrize("language, other", [
+    ("python", "typescript"), (SWIFT_WORKER, "python"), (SWIFT_WORKER, "typescript"),
+    *(pytest.param(SWIFT_NODE, other, marks=pytest.mark.variant) for other in ("python", "typescript")),
+])  # fmt: skip
+def test_two_languages_call_the_objects_of_each_other(processes, address, language, other):
+    def abroad(key, *orders, **options):
+        return ["abroad", key, options, orders]
+
+    with Bank(processes, address, language) as one, Bank(processes, address, other) as another:
+        pairs = (one, another), (another, one)
+        for caller, callee in pairs:
+            caller.worker(abroad={"name": callee.queue, "queue": callee.task_queue})
+        for caller, callee in pairs:
+            assert caller.script(abroad("é/%", add(1), id="a"), ["read abroad", "é/%"]) == [[1], {"cents": 1, "log": []}]
+            assert caller.outside("abroad", "é/%", add(1), id="a") == callee.script(call("é/%", add(1), id="a"))[0] == [1]
+            assert caller.script(["try", abroad("é/%", add(2), id="a")]) == ["NotStarted"]
+            error = failure(caller.start("script", [abroad("é/%", add(10), ["fail"])]))
+            assert error.message.endswith("no") and callee.cents("é/%") == [1]
+            assert caller.do("held", abroad("relay", ["try", abroad("held", add(1))])) == [["Deadlock"]]
+            waiting = caller.start("script", [abroad("é/%", add(100), ["step", "waits"], RECEIVE)])
+            callee.await_effect("waits")
+            waiting.cancel()
+            assert failure(waiting).type == "Cancelled" and callee.do("é/%", add(1)) == [2]

@@ -1,6 +1,7 @@
 """Conformance cases: the calls of one object, and its state."""
 
 import json
+import signal
 import threading
 
 import grpc
@@ -8,7 +9,7 @@ import pytest
 import raftoral
 
 from functions import banks as fixtures
-from functions.banks import RECEIVE, Bank, add, call
+from functions.banks import RECEIVE, SWIFT, Bank, add, call
 from functions.pauses import await_pause
 from functions.sites import IS_LONG, failure, needs_raftoral, result
 from support.grpc_proxy import Proxy
@@ -16,7 +17,7 @@ from support.nodes import PATIENCE, wait_for
 from support.object_player import ObjectPlayer
 
 pytestmark = needs_raftoral
-bank, banks = fixtures.bank, fixtures.banks
+bank, banks, language = fixtures.bank, fixtures.banks, fixtures.language
 KEYS = ["k/b", "k%2Fb", "k%252Fb", "k%", "k/", "k\u00e9", "ke\u0301", "k😀", "k" + "/" * 255]
 
 
@@ -69,7 +70,7 @@ def test_a_key_whose_state_does_not_fit_continues_after_its_correction(bank):
         operator = ObjectPlayer(channel, bank.queue)
         correct(cents=1, log=5)
         holder, waiter = bank.begin("corrected", add(10), ["log", "a", 1]), bank.begin("corrected", add(100))
-        bank.await_events(holder, "workflow_task_failed")
+        bank.stall(holder)
         correct(cents=2, log=[])
     assert [result(one)[0] for one in (holder, waiter)] == [12, 112]
 
@@ -77,7 +78,7 @@ def test_a_key_whose_state_does_not_fit_continues_after_its_correction(bank):
 def test_clearing_affects_one_key(bank):
     for key in "clear-a", "clear-a/b", "clear-c":
         bank.do(key, add(5))
-    assert failure(bank.begin("clear-a/b", ["clear"], ["fail"])).type == "Declined"
+    assert failure(bank.begin("clear-a/b", ["clear"], ["fail"])).message == "no"
     bank.do("clear-a", ["clear"], ["step", "cleared"])
     bank.do("clear-c", ["clear"], add(1))
     bank.do("clear-unchanged", ["key"])
@@ -112,11 +113,12 @@ def test_a_state_that_cannot_be_stored_holds_the_key(bank):
 
 def test_a_step_of_a_method_pauses_although_the_app_chooses_to_fail(bank, language):
     payment = bank.begin("paused", add(1), ["step", "down"])
-    await_pause(bank, payment, "OSError" if language == "python" else "Error")
+    await_pause(bank, payment, {"python": "OSError", "typescript": "Error"}.get(language, "Outage"))
     payment.complete_step(payment.describe().steps[0].pause, None)
     assert result(payment) == [1, None]
 
 
+@pytest.mark.not_for(*SWIFT, reason="a Swift run has no workflow task that its start could return")
 def test_a_free_key_begins_in_the_entry_of_its_start_beside_backlogs(bank):
     unserved = bank.app.remote_object(bank.queue, queue="unserved").remote_method("add")
     for number in range(2_000 if IS_LONG else 40):
@@ -158,15 +160,17 @@ def test_a_state_survives_a_fix_a_rollback_and_the_other_language(processes, add
         bank.hold("held")
         bank.begin("held", RECEIVE)
         new.end()
-        bank.command("export", "--query", f"TaskQueue = '{bank.queue}'", "--out", export := bank.folder / "runs.jsonl")
+        bank.command("export", "--query", f"TaskQueue = '{bank.task_queue}'", "--out", export := bank.folder / "runs.jsonl")
         assert bank.worker(model=2, fixed=True, replay=export).wait() == 0
-        for former in language, {"python": "typescript", "typescript": "python"}[language]:
+        for former in language, "typescript" if language == "python" else "python":
             worker = bank.worker(former)
+            bank.call_in(former)
             bank.do("ada", add(1_000))
             worker.end()
         assert bank.read("ada") == {"cents": 2_111, "log": [], "tier": "gold"}
 
 
+@pytest.mark.not_for(*SWIFT, reason="a Swift run has no workflow task to hold back; the next case freezes its owner")
 def test_a_late_write_is_refused(processes, address, language):
     def freeze_first(sent):
         if sent.method == "RespondWorkflowTaskCompleted" and not late:
@@ -185,6 +189,19 @@ def test_a_late_write_is_refused(processes, address, language):
         assert bank.cents("ada") == [10]
 
 
+@pytest.mark.not_for("python", "typescript", reason="the previous case holds back their write")
+def test_a_frozen_owner_writes_nothing(processes, address, language):
+    with Bank(processes, address, language) as bank:
+        frozen = bank.worker()
+        holder = bank.hold("ada", add(1), ["step", "begun"])
+        bank.worker()
+        frozen.send(signal.SIGSTOP)
+        holder.signal("go")
+        assert result(holder) == [1, None, None] and bank.do("ada", add(10)) == [11]
+        frozen.send(signal.SIGCONT)
+        assert [bank.do("ada", add(100)) for _ in range(4)] == [[111], [211], [311], [411]] and bank.effects() == ["begun"]
+
+
 def test_a_full_backlog_refuses_a_client_at_once_but_no_function(processes, address, language):
     assert processes.run("namespace", "create", language, "--max-key-backlog", "1", "--address", address)[0] == 0
     with Proxy(address) as proxy, Bank(processes, address, language, namespace=language) as bank:
@@ -198,10 +215,14 @@ def test_a_full_backlog_refuses_a_client_at_once_but_no_function(processes, addr
         assert result(caller) == [[11]]
 
 
-def test_no_method_runs_without_its_key(bank, processes, address, language):
-    bank.stall(plain := bank.start(bank.queue, "do", [["step", "keyless"]]))
+def test_no_method_runs_without_its_key(bank):
+    bank.stall(plain := bank.start(bank.queue, "do", *([] if bank.is_swift else [[["step", "keyless"]]])))
     plain.terminate()
     assert not bank.effects(plain)
+
+
+@pytest.mark.not_for(*SWIFT, reason="Swift runs only on clusters that have objects")
+def test_a_worker_needs_a_server_with_objects(bank, address):
     with Proxy(address, lambda sent: sent.fail(grpc.StatusCode.UNIMPLEMENTED) if sent.method == "GetWorkerLimits" else None) as proxy:
         refused = bank.worker(address=proxy.address)
         assert refused.wait() != 0 and "has no objects" in refused.err.text

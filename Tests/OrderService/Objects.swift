@@ -156,7 +156,8 @@ private struct Clerk<State: Model> {
         // An error would fail the run. A step that is repeated without an id stalls it.
         case "bug": for _ in 0..<(options.fixed == true ? 1 : 2) { try await context.step("a bug") {} }
         case "call": return .list(try await context.call(Own.obey, key: key, order[3].list, id: id, options: start))
-        case "start": return .text(try await context.startCall(Own.obey, key: key, order[3].list, id: id, options: start))
+        case "start":
+            return .text(try await context.startCall(Own.obey, key: key, order[3].list, id: id, options: start))
         case "abroad": return .list(try await context.call(Abroad.obey, key: key, order[3].list, id: id))
         case "read": return try Value(encoding: await context.read(Own.self, key: key))
         case "read abroad": return try Value(encoding: await context.read(Abroad.self, key: key))
@@ -214,9 +215,14 @@ private struct Clerk<State: Model> {
         return try await withBankClient { client in
             do {
                 switch order[1].text {
-                case "keys": return .list(try await client.keys(of: Own.self, prefix: key).reduce([]) { $0 + [.text($1)] })
+                case "keys":
+                    return .list(try await client.keys(of: Own.self, prefix: key).reduce([]) { $0 + [.text($1)] })
                 case "read": return try Value(encoding: await client.read(Own.self, key: key))
                 case "abroad": return .list(try await client.call(Abroad.obey, key: key, orders, id: id))
+                case "script":
+                    let run = try await client.start(
+                        "script", on: Abroad.taskQueue, orders, returning: Value.self, id: id ?? "")
+                    return try await run.result()
                 default: return .list(try await client.call(Own.obey, key: key, orders, id: id))
                 }
             } catch { return .text("refused: \(error)") }
@@ -225,5 +231,7 @@ private struct Clerk<State: Model> {
 }
 
 extension StartOptions {
-    fileprivate init(_ options: Value) { self.init(timeout: options["timeout"].seconds, delay: options["delay"].seconds) }
+    fileprivate init(_ options: Value) {
+        self.init(timeout: options["timeout"].seconds, delay: options["delay"].seconds)
+    }
 }

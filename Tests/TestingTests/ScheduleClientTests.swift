@@ -29,6 +29,23 @@ final class ScheduleClientTests: XCTestCase {
         }
     }
 
+    func testAScheduledRunHasTheOptionsOfAStart() async throws {
+        try await withTestCluster(Invoice()) { cluster, time in
+            let start = StartOptions(timeout: .seconds(10), memo: ["note": 7], searchAttributes: ["Customer": "Ada"])
+            try await cluster.schedules.create(
+                "daily", Invoice.self, "Ada", at: .cron("@daily"), options: .init(actionCount: 1), start: start)
+            try await time.advance(by: .seconds(2 * 86_400))
+            let runs = try await cluster.workflows(where: "Customer = 'Ada'").page().runs
+            XCTAssertEqual(runs.map(\.status), [.timedOut])
+            let run = cluster.workflow(Invoice.self, id: runs.first?.workflowID ?? "")
+            expect(try await run.memo("note", as: Int.self), is: 7)
+            await expectFailure("no `delay`") {
+                try await cluster.schedules.update(
+                    "daily", Invoice.self, "", at: .cron("@daily"), start: .init(delay: .seconds(1)))
+            }
+        }
+    }
+
     func testAClientElsewhereHasTheSchedulesOfItsNamespace() async throws {
         try await withTestCluster(Invoice()) { cluster, _ in
             let thread = try LoopThread()

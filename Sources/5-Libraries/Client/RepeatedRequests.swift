@@ -18,7 +18,16 @@ extension WorkflowClient {
     func runStarted(
         as type: String, with input: some Sendable, id: String
     ) async throws(WorkflowCallError) -> WorkflowSummary? {
-        guard !id.isEmpty, self is any MethodCaller else { return nil }
+        guard !id.isEmpty, self is any MethodCaller, let start = try await firstStart(of: id, as: type) else {
+            return nil
+        }
+        return try await payload(in: start.input, ifEqualTo: input) == nil ? nil : start.run
+    }
+
+    /// The newest run of the id and the input of its workflow's first run, if that was started with this type.
+    func firstStart(of id: String, as type: String) async throws(WorkflowCallError) -> (
+        run: WorkflowSummary, input: ArraySlice<UInt8>
+    )? {
         let newest = try await describeWorkflow(DescribeWorkflowRequest(workflowID: id, pageByteCount: 1)).summary
         guard var start = try await startEvent(of: id, run: newest.runUUID) else { return nil }
         if !start.text(RunStartField.continuedExecutionRunID).isEmpty {
@@ -27,16 +36,20 @@ extension WorkflowClient {
             start = first
         }
         let firstType = NumberedFields(start.bytes(RunStartField.workflowType)).text(TypeNameField.name)
-        guard firstType.isExactly(type) else { return nil }
-        return try await payload(in: start.bytes(RunStartField.input), ifEqualTo: input) == nil ? nil : newest
+        return firstType.isExactly(type) ? (newest, start.bytes(RunStartField.input)) : nil
     }
 
     /// The method's name and the arguments of a call, as JSON. Nil: the run is no call of this class, or is unreadable.
     func firstValues(ofCall id: String, class className: String) async throws(WorkflowCallError) -> [Payload]? {
         guard let start = try await startEvent(of: id, run: ""),
-            NumberedFields(start.bytes(RunStartField.workflowType)).text(TypeNameField.name).isExactly(className),
-            let input = try? Temporal.Payloads(decoding: Array(start.bytes(RunStartField.input)))
+            NumberedFields(start.bytes(RunStartField.workflowType)).text(TypeNameField.name).isExactly(className)
         else { return nil }
+        return plainValues(in: start.bytes(RunStartField.input))
+    }
+
+    /// As JSON. Nil: one is unreadable.
+    func plainValues(in list: ArraySlice<UInt8>) -> [Payload]? {
+        guard let input = try? Temporal.Payloads(decoding: Array(list)) else { return nil }
         let values = try? input.payloads.map { try codec?.plain(Payload($0)) ?? Payload($0) }
         return values?.allSatisfy { $0.encoding == Payload.jsonEncoding } == true ? values : nil
     }

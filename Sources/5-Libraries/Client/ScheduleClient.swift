@@ -21,13 +21,15 @@ extension WorkflowClient {
 public struct ScheduleClient: Sendable {
     fileprivate let client: any WorkflowClient
 
-    private var namespace: String { (client as? NamespaceClient)?.name ?? "" }
+    private var namespace: String { client.namespaceName }
 
     /// Fails with `ALREADY_EXISTS` if the id has a schedule. Each action starts the newest version of the workflow.
+    /// - Parameter start: the options of each run, without `delay`, `idReuse` and `terminatesRunning`.
     public func create<W: Workflow>(
-        _ id: String, _ workflow: W.Type, _ input: W.Input, at spec: ScheduleSpec, options: ScheduleOptions = .init()
+        _ id: String, _ workflow: W.Type, _ input: W.Input, at spec: ScheduleSpec, options: ScheduleOptions = .init(),
+        start: StartOptions = .init()
     ) async throws(WorkflowCallError) {
-        let schedule = try await schedule(id, workflow, input, spec, options)
+        let schedule = try await schedule(id, workflow, input, spec, options, start)
         _ = try await call(
             Temporal.CreateScheduleRequest(
                 namespace: namespace, scheduleID: id, schedule: schedule, requestID: UUID().uuidString), kind: .write)
@@ -35,9 +37,10 @@ public struct ScheduleClient: Sendable {
 
     /// Replaces all that `create` has set, also whether the schedule is paused. Its counts and its running workflow stay.
     public func update<W: Workflow>(
-        _ id: String, _ workflow: W.Type, _ input: W.Input, at spec: ScheduleSpec, options: ScheduleOptions = .init()
+        _ id: String, _ workflow: W.Type, _ input: W.Input, at spec: ScheduleSpec, options: ScheduleOptions = .init(),
+        start: StartOptions = .init()
     ) async throws(WorkflowCallError) {
-        let schedule = try await schedule(id, workflow, input, spec, options)
+        let schedule = try await schedule(id, workflow, input, spec, options, start)
         _ = try await call(
             Temporal.UpdateScheduleRequest(
                 namespace: namespace, scheduleID: id, schedule: schedule, requestID: UUID().uuidString), kind: .write)
@@ -91,15 +94,20 @@ public struct ScheduleClient: Sendable {
 
     private func schedule<W: Workflow>(
         _ id: String, _: W.Type, _ input: W.Input, _ spec: ScheduleSpec,
-        _ options: ScheduleOptions
+        _ options: ScheduleOptions, _ asked: StartOptions
     ) async throws(WorkflowCallError) -> Temporal.Schedule {
-        let payload = try await client.stored(input, "the input")
-        var action = Temporal.NewWorkflowExecutionInfo(
-            workflowID: options.workflowID ?? id, workflowType: .init(name: W.workflowType),
-            taskQueue: .init(name: SwiftStart.taskQueue, kind: .normal), input: payload.list)
-        if let keyed = try RunOptions.make(StartOptions().keyed(for: W.self, input), for: client) {
-            action.searchAttributes = .init(indexedFields: keyed.searchAttributes.mapValues { Temporal.Payload($0) })
+        guard asked.delay == nil, asked.idReuse == nil, !asked.terminatesRunning else {
+            throw .invalid(
+                "a scheduled run has no `delay`, `idReuse` or `terminatesRunning`: choose the times and the overlap instead"
+            )
         }
+        let start = try client.startRequest(
+            W.workflowType, on: SwiftStart.taskQueue, id: options.workflowID ?? id, asked.keyed(for: W.self, input))
+        let action = Temporal.NewWorkflowExecutionInfo(
+            workflowID: start.workflowID, workflowType: start.workflowType, taskQueue: start.taskQueue,
+            input: try await client.stored(input, "the input").list,
+            workflowExecutionTimeout: start.workflowExecutionTimeout, workflowRunTimeout: start.workflowRunTimeout,
+            memo: start.memo, searchAttributes: start.searchAttributes, priority: start.priority)
         return .init(
             spec: spec.message, action: .init(startWorkflow: action),
             policies: .init(

@@ -1,4 +1,3 @@
-import FoundationEssentials
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralCoreMessages
@@ -26,23 +25,14 @@ extension WorkflowClient {
     ) async throws(WorkflowCallError) -> StartedWorkflow<W> {
         try requireExact(input, for: W.self, "the input")
         try requireExact(value, for: W.self, "the signal")
-        let chosen = try RunOptions.make(options.keyed(for: W.self, input), for: self) ?? RunOptions()
-        var texts = [id, signal.name, signalID, chosen.fairnessKey]
-        texts += chosen.memo.keys
-        texts += chosen.searchAttributes.keys
-        guard !texts.contains(where: \.hasNUL) else {
-            throw .call(GRPCStatus(.invalidArgument, "a text of the request has a NUL character in it"))
-        }
-        var header = [UInt8]().setting(header: SwiftStart.versionHeader, to: "\(W.version)")
-        if !signalID.isEmpty { header = header.setting(header: SDKName.chosenIDHeader) }
-        var start = Temporal.StartWorkflowExecutionRequest(
-            namespace: namespaceName, workflowID: id, workflowType: .init(name: W.workflowType),
-            taskQueue: .init(name: SwiftStart.taskQueue, kind: .normal),
-            input: try await stored(input, "the input").list,
-            identity: "raftoral", requestID: signalID.isEmpty ? UUID().uuidString.lowercased() : signalID)
-        start.header = header
-        do throws(CommandRejection) { try start.set(chosen, runsIDsOnce: true) } catch {
-            throw .call(GRPCStatus(.invalidArgument, error.description))
+        try requireNoNUL([signal.name, signalID])
+        var start = try startRequest(
+            W.workflowType, on: SwiftStart.taskQueue, id: id, options.keyed(for: W.self, input))
+        start.input = try await stored(input, "the input").list
+        start.header = start.header.setting(header: SwiftStart.versionHeader, to: "\(W.version)")
+        if !signalID.isEmpty {
+            start.requestID = signalID
+            start.header = start.header.setting(header: SDKName.chosenIDHeader)
         }
         let request = start.with(signal: signal.name, input: try await stored(value, "the signal's value").list)
         do throws(WorkflowCallError) {

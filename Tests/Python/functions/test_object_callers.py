@@ -204,3 +204,14 @@ def test_two_languages_call_the_objects_of_each_other(processes, address, langua
             callee.await_effect("waits")
             waiting.cancel()
             assert failure(waiting).type == "Cancelled" and callee.do("é/%", add(1)) == [2]
+
+
+@pytest.mark.parametrize("is_sealed", [False, pytest.param(True, marks=pytest.mark.variant)])
+def test_a_swift_client_starts_a_function_once(processes, address, is_sealed):
+    with Bank(processes, address, SWIFT_WORKER, sealed=is_sealed) as bank, Bank(processes, address, "python", sealed=is_sealed) as python:
+        bank.worker(abroad={"name": python.queue, "queue": python.queue})
+        python.worker()
+        deposit = call("ada", add(1))
+        assert [bank.outside("script", "", deposit, id=bank.queue) for _ in range(2)] == [[[1]]] * 2
+        assert "alreadyExists" in bank.outside("script", "", call("ada", add(50)), id=bank.queue)
+        assert [bank.outside("script", "", deposit) for _ in range(2)] == [[[2]], [[3]]]

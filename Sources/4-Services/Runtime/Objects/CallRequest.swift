@@ -71,6 +71,19 @@ package struct CallRequest {
     /// Whether an earlier call had this method and equal values.
     /// - Parameters: the JSON of the method's name and of the arguments, of this call and of the other.
     package func isSame(_ own: [Payload], as first: [Payload]) -> Bool {
+        ([method as any Encodable] + values).isSame(own, as: first)
+    }
+
+    /// A `temporal.api.common.v1.Header` with the name of the method, which no codec encodes.
+    package func header(addedTo header: [UInt8] = []) throws -> [UInt8] {
+        header.setting(header: SDKName.methodHeader, json: try JSON.encode(method).data)
+    }
+}
+
+extension [any Encodable] {
+    /// Whether these values equal those of an earlier request.
+    /// - Parameters: the JSON of these values, and of the others.
+    package func isSame(_ own: [Payload], as first: [Payload]) -> Bool {
         func equals<Value: Encodable>(_ value: Value, _ json: Payload) -> Bool {
             guard case .success(let other) = Result(catching: { try JSON.decode(Value.self, json) }) else {
                 return false
@@ -79,15 +92,9 @@ package struct CallRequest {
                 && DroppedKeys.first(in: json, decodedAs: other, datesAsText: true) == nil
         }
         guard own.count == first.count else { return false }
-        let all: [any Encodable] = [method as any Encodable] + values
-        for (index, value) in all.enumerated() where own[index] != first[index] {
+        for (index, value) in enumerated() where own[index] != first[index] {
             guard equals(value, first[index]) else { return false }
         }
         return true
-    }
-
-    /// A `temporal.api.common.v1.Header` with the name of the method, which no codec encodes.
-    package func header(addedTo header: [UInt8] = []) throws -> [UInt8] {
-        header.setting(header: SDKName.methodHeader, json: try JSON.encode(method).data)
     }
 }

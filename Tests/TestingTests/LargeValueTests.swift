@@ -86,6 +86,26 @@ private struct Holder: Workflow {
     }
 }
 
+private struct Scale: DurableObject {
+    struct Load: Codable, Equatable { var byteCount = 0 }
+
+    static let initialState = Load()
+    static let weigh = Method<String, String>("weigh")
+
+    func define(_ methods: inout Methods) {
+        methods.on(Self.weigh) { text, state, _ in
+            state.byteCount += text.utf8.count
+            return text + "w"
+        }
+    }
+}
+
+private struct Weigher: Workflow {
+    func run(_ text: String, _ context: Context<Self>) async throws -> String {
+        try await context.call(Scale.weigh, key: "one", text)
+    }
+}
+
 extension StartedWorkflow {
     fileprivate func awaitStuck(_ words: String) async throws {
         try await eventually { try await currentWait.map { $0.isStuck && $0.summary.contains(words) } == true }
@@ -123,6 +143,21 @@ final class LargeValueTests: XCTestCase {
                     XCTFail("it has a result")
                 } catch { XCTAssertTrue(error == .failed(Tour.Failure(text: large + "sfcn" + large))) }
                 XCTAssertTrue(store.objects.values.allSatisfy { $0.prefix(40).contains(~UInt8(ascii: "s")) })
+            }
+        }
+    }
+
+    func testTheArgumentsAndResultsOfObjectsPassTheStore() async throws {
+        for host in Host.allCases {
+            let store = MemoryStore()
+            try await host.with(Scale(), Weigher(), codec: Inverter(), store: store) { cluster, _ in
+                for _ in 0..<2 {
+                    expect(try await cluster.call(Scale.weigh, key: "one", large, id: "once") == large + "w", is: true)
+                }
+                // The argument of each request, and one result.
+                expect(store.objects.count, is: 3)
+                expect(try await cluster.start(Weigher.self, large).result() == large + "w", is: true)
+                expect(try await cluster.read(Scale.self, key: "one"), is: Scale.Load(byteCount: 2 * large.utf8.count))
             }
         }
     }

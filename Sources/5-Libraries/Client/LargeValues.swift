@@ -9,7 +9,10 @@ extension WorkflowClient {
     func stored<Value>(_ value: Value, _ name: @autoclosure () -> String, mayBeForeign: Bool = false)
         async throws(WorkflowCallError) -> Payload
     {
-        let payload = try encode(value, name())
+        try await stored(encoded: try encode(value, name()), mayBeForeign: mayBeForeign)
+    }
+
+    func stored(encoded payload: Payload, mayBeForeign: Bool) async throws(WorkflowCallError) -> Payload {
         let limit = WorkflowLimits().payloadByteCountMax
         guard let store, PayloadReference.isNeeded(for: payload, limit: limit, mayBeForeign: mayBeForeign) else {
             return payload

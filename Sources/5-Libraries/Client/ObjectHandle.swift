@@ -93,11 +93,18 @@ extension WorkflowClient {
             workflowType: .init(name: call.object.className), taskQueue: .init(name: call.taskQueue, kind: .normal),
             requestID: requestID)
         let values: [Payload]
+        let encoded: [Payload]
         do {
             values = try [JSON.encode(call.method)] + call.arguments()
-            request.input = try values.flatMap { (try codec?.stored($0) ?? $0).list }
+            encoded = try values.map { try codec?.stored($0) ?? $0 }
             request.header = try call.header()
         } catch { throw .unreadable("the input of \(call.title): \(error)") }
+        var isComparable = codec == nil
+        for value in encoded {
+            let payload = try await stored(encoded: value, mayBeForeign: call.version == 0)
+            if payload.isReference { isComparable = false }
+            request.input += payload.list
+        }
         if call.version > 0 {
             request.header = request.header.setting(header: SwiftStart.versionHeader, to: "\(call.version)")
         }
@@ -111,14 +118,14 @@ extension WorkflowClient {
         if !limits.hasObjects { _ = try await state(of: call.object) }
         var refusal: WorkflowCallError?
         do throws(WorkflowCallError) {
-            if try await send(request, kind: .write).started || codec == nil || call.chosenID == nil {
+            if try await send(request, kind: .write).started || isComparable || call.chosenID == nil {
                 return request.workflowID
             }
         } catch {
             guard error.isUsedID else { throw error }
             refusal = error
         }
-        // A node cannot compare what a codec has encoded, and takes a `Set` in another order for another value.
+        // A node cannot compare what a codec or a store has, and takes a `Set` in another order for another value.
         guard let first = try await firstValues(ofCall: request.workflowID, class: call.object.className) else {
             if let refusal { throw refusal }
             return request.workflowID

@@ -44,7 +44,10 @@ extension WorkflowClient {
         guard let start = try await startEvent(of: id, run: ""),
             NumberedFields(start.bytes(RunStartField.workflowType)).text(TypeNameField.name).isExactly(className)
         else { return nil }
-        return plainValues(in: start.bytes(RunStartField.input))
+        let payloads = NumberedFields(start.bytes(RunStartField.input)).parts(PayloadsField.payloads)
+        var list: [UInt8] = []
+        for payload in payloads { list += try await loaded(Payload(fields: payload))?.list ?? [] }
+        return plainValues(in: list[...])
     }
 
     /// As JSON. Nil: one is unreadable.

@@ -73,6 +73,19 @@ private struct Race: Workflow {
     }
 }
 
+private struct Broadcast: Workflow {
+    static let stepQueues = [hourly]
+
+    func run(_ count: Int, _ context: Context<Self>) async throws -> Int {
+        try await withThrowingTaskGroup(of: Int.self) { group in
+            for number in 1...count {
+                group.addTask { try await context.step("send", id: number, queue: hourly) { 1 } }
+            }
+            return try await group.reduce(0, +)
+        }
+    }
+}
+
 private struct Daily: Workflow {
     static let schedule = WorkflowSchedule.every(.seconds(86_400))
     static let runKey = WorkflowKey<Void> { "office" }
@@ -206,6 +219,18 @@ final class DeclarationTests: XCTestCase {
     func testTheLosersOfARaceLeaveTheQueue() async throws {
         try await withTestCluster(Race(notes: Notes())) { cluster, _ in
             expect(try await cluster.start(Race.self).result(), is: 1)
+        }
+    }
+
+    func testOnlySomeStepsOfARunWaitInTheCluster() async throws {
+        try await withTestCluster(Broadcast()) { cluster, time in
+            let run = try await cluster.start(Broadcast.self, 260)
+            try await time.advance(by: .seconds(1))
+            expect(try await run.handle.describe().openSteps.count, is: 256)
+            try await time.advance(by: .seconds(4 * 3_600))
+            expect(try await run.handle.describe().openSteps.count, is: 255)
+            try await run.cancel()
+            await expectFailure("cancelled") { try await run.result() }
         }
     }
 

@@ -82,6 +82,8 @@ final class RunExecution {
     /// The reasons to need no execution slot: a pause, and the waits of its steps for the ends of other runs.
     private var slotReleaseCount = 0
     var pause = RunPause()
+    /// By the names of step queues.
+    var slotLines: [UTF8Key: SlotLine] = [:]
     /// The delays between attempts, which the run's cancellation ends.
     var backoffWaits: Set<WaitID> = []
     /// Calls that wait for what the cluster brings: a time, a signal, the end of what others do.

@@ -33,6 +33,9 @@ extension SwiftPart {
     /// An owner has to run the body of a step, although no event says so.
     var holdsStepSlot: Bool { stepSlots.contains { !$0.isAwaited } }
 
+    /// A step waits to repeat an attempt that may have ended its worker, so the run has proven nothing yet.
+    var waitsToRepeatStep: Bool { openSteps.contains { $0.request?.slot != nil && $0.request?.mayHaveBegun == true } }
+
     /// The step that has waited longest stands for all.
     var waitForStepSlot: Wait? {
         let first = queuedSteps.min { $0.request?.askedMilliseconds ?? 0 < $1.request?.askedMilliseconds ?? 0 }

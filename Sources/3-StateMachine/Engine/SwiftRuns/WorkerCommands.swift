@@ -98,7 +98,7 @@ extension SwiftPart {
         let isProven = isLoss && function.lossCount >= Self.suspiciousLossCount && former?.lastRun == run.id.index
         if isLoss {
             function.lossCount = min(function.lossCount, .max - 1) + 1
-        } else if former?.hasEnded == false, !move.isUnexecuted {
+        } else if former?.hasEnded == false, !move.isUnexecuted, !waitsToRepeatStep {
             function.lossCount = 0
         }
         let queue = workers.queue(for: function, type: run.request.workflowType.name, in: run.state.namespace)

@@ -2,9 +2,19 @@ import RaftoralBase
 import RaftoralCoreMessages
 import RaftoralModel
 
+/// The steps of one execution that wait for one step queue.
+final class SlotLine {
+    fileprivate var askingCount = 0
+    /// Those that may not ask yet, oldest first.
+    fileprivate var waits = ChunkedSortedSet<WaitID>()
+}
+
 // Each attempt of a step in a step queue waits until the cluster grants it a slot. The request says which attempt it is for, so a run
 // that only waits can be parked, and its replay goes on waiting. The step's record or pause frees the slot of its last attempt.
 extension RunExecution {
+    /// Steps of one Swift run that wait in one step queue. Further ones wait in its node or worker, which then does not park the run.
+    static let queuedStepCountMax = 256
+
     func awaitsSlot(at position: UInt32) -> Bool {
         run.openSteps[position]?.slot.map { !$0.queue.isEmpty && !$0.isGranted } ?? false
     }
@@ -22,19 +32,33 @@ extension RunExecution {
     func takeSlot(in queue: StepQueue, for series: inout AttemptSeries) async throws -> Bool {
         let position = series.claim.position
         var slot: StepSlot? { run.openSteps[position]?.slot }
-        if series.slotNumber == 0, let slot, slot.queue.isExactly(queue.name) {
-            series.resume(slot, mayHaveUsedIt: executedIndex != nil, at: runtime.clock.now)
-        } else if !isOver(series) {
-            try ask(for: queue, &series)
-        }
+        let earlier = series.slotNumber == 0 && slot?.queue.isExactly(queue.name) == true ? slot : nil
+        if let earlier { series.resume(earlier, mayHaveUsedIt: executedIndex != nil, at: runtime.clock.now) }
+        let line = slotLines[UTF8Key(queue.name)] ?? SlotLine()
+        slotLines[UTF8Key(queue.name)] = line
         let waitingSince = runtime.clock.now
         openBodyCount -= 1
-        openWaits.insert(position)
         defer {
             openBodyCount += 1
-            openWaits.remove(position)
             series.beginning += runtime.clock.now - waitingSince
         }
+        while earlier == nil, !isOver(series), line.askingCount >= Self.queuedStepCountMax {
+            let wait = makeDelayID()
+            line.waits.insert(wait)
+            try? await waitForChange(as: wait, outlastsTask: series.claim.mayHaveBegun)
+            line.waits.remove(wait)
+        }
+        line.askingCount += 1
+        openWaits.insert(position)
+        defer {
+            openWaits.remove(position)
+            line.askingCount -= 1
+            if line.askingCount < Self.queuedStepCountMax, let next = line.waits.first {
+                line.waits.remove(next)
+                wake(next)
+            }
+        }
+        if earlier == nil, !isOver(series) { try ask(for: queue, &series) }
         while !isOver(series) {
             if let slot, slot.number >= series.slotNumber {
                 // An earlier execution in this epoch may have made the request of this number.

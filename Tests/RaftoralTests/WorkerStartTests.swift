@@ -77,7 +77,7 @@ final class WorkerStartTests: LoopTestCase {
         }
     }
 
-    func test_aWorkerNeedsTheRoleOfOne_overTLS() throws {
+    func test_aWorkerNeedsTheRoleOfOne_overTLS_andFollowsItsTokenFile() throws {
         let (certificates, folder) = (try TLSTests.folder.get(), try temporaryDirectory(self))
         let files = [
             "worker": "worker-secret-of-the-test", "reader": "reader-secret-of-the-test", "unknown": "nobody's",
@@ -107,6 +107,15 @@ final class WorkerStartTests: LoopTestCase {
             security.token = folder + "/worker"
             let result = await Self.outcome(configuration, security: security)
             XCTAssertEqual(result, "42")
+
+            let (log, file) = (Happenings(), folder + "/worker")
+            try await withWorker(configuration, workflows: Self.double, security: security, log: log.logger) { _ in
+                try "expired".write(toFile: file, atomically: true, encoding: .utf8)
+                try await log.wait(for: "this worker has no session with the cluster")
+                try "worker-secret-of-the-test".write(toFile: file, atomically: true, encoding: .utf8)
+                let renewed = try await node.start(Scripted.self, 2).result()
+                XCTAssertEqual(renewed, 4)
+            }
             await node.shutdown()
         }
     }

@@ -21,6 +21,9 @@ public struct ClientSecurityFiles: Sendable, Equatable {
     /// The calls will get a token from elsewhere, such as a login.
     package var expectsToken = false
 
+    /// The token's file is read again once this time has passed, at the next call. Nil: never.
+    package var tokenRenewal: Nanoseconds?
+
     public init() {}
 
     /// Turns TLS on if a token would otherwise leave this machine on its way to one of the addresses.
@@ -58,10 +61,19 @@ public struct ClientSecurityFiles: Sendable, Equatable {
             }
         }
         if let token, contents[token] == nil {
-            guard let first = try SecurityFile.text(token, environment.disk).lines.first else {
-                throw SecurityFailure(description: "\(token) holds no token")
+            var value = try Self.bearer(in: token, environment.disk)
+            environment.credentials.append(("authorization", value))
+            if let tokenRenewal {
+                var readAt = environment.clock.continuousNow
+                environment.renewedCredential = { [clock = environment.clock, disk = environment.disk] in
+                    if clock.continuousNow - readAt >= tokenRenewal {
+                        readAt = clock.continuousNow
+                        // The file may be missing or empty while it is being replaced.
+                        value = (try? Self.bearer(in: token, disk)) ?? value
+                    }
+                    return ("authorization", value)
+                }
             }
-            environment.credentials.append(("authorization", try Self.bearer(first, from: token)))
         } else if let given = token.flatMap({ contents[$0] }) ?? environmentToken {
             // As `$(cat FILE)` of a file with a byte-order mark gives it.
             let text = given.replacing("\u{FEFF}", with: "")[...].trimmingSpaces
@@ -74,6 +86,13 @@ public struct ClientSecurityFiles: Sendable, Equatable {
             environment.network = LocalNetwork(environment.network, environment.clock)
         }
         return environment
+    }
+
+    private static func bearer(in file: String, _ disk: any Disk) throws(SecurityFailure) -> String {
+        guard let first = try SecurityFile.text(file, disk).lines.first else {
+            throw SecurityFailure(description: "\(file) holds no token")
+        }
+        return try bearer(first, from: file)
     }
 
     private static func bearer(_ token: String, from source: String) throws(SecurityFailure) -> String {

@@ -221,7 +221,7 @@ final class Registration {
         outbox.add(
             RunRelease(
                 runID: id, epoch: mirror.run.epoch, parkedEventCount: isParked ? mirror.conditions.eventCount : 0,
-                isUnexecuted: stays[id]?.isUnexecuted == true))
+                isUnexecuted: stays[id]?.isUnexecuted == true && !context.hasSeenHalving))
         drop(id)
         onChange()
     }

@@ -34,6 +34,8 @@ final class WorkerContext {
     var random: SeededRandom
     /// The worker takes no further run, and hands on those that it has.
     var isStopping = false
+    /// A shard has been halved, so a run that is new to one session may have executed in another, in the same epoch.
+    var hasSeenHalving = false
 
     init(
         _ peers: [HostPort], _ namespace: String, _ registry: WorkflowRegistry, _ environment: Environment,

@@ -41,6 +41,7 @@ final class WorkerSession {
     private let context: WorkerContext
     private let report: (WorkerSession, Event) -> Void
     private var stream: Stream?
+    private var nextShard: UInt64?
     private var turn: (any TurnRequest)?
     private var retry: (any ScheduledTimer)?
     /// Since the last answer of a stream.
@@ -102,6 +103,8 @@ final class WorkerSession {
             registration = Registration(answer.ownerNodeID, context)
             registration?.onChange = { [weak self] in self?.turn?.request() }
         }
+        if let nextShard, nextShard != answer.nextShard { context.hasSeenHalving = true }
+        nextShard = answer.nextShard
         registration?.beginStream(answer.limits)
         stream = Stream(id: answer.stream)
         turn?.request()

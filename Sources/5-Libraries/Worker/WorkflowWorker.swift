@@ -68,6 +68,9 @@ public final class WorkflowWorker: Sendable {
         log: RaftoralLogger = .standard()
     ) throws {
         options = try configuration.options(for: registry)
+        var security = security
+        // Well within a lease, so that a token that expires costs the worker no run.
+        security?.tokenRenewal = configuration.lease.nanoseconds / 4
         cluster = try RaftoralClient(
             peers: configuration.peers, limits: configuration.limits, security: security, codec: registry.codec,
             store: registry.store)

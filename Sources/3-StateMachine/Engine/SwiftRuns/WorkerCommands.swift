@@ -82,7 +82,8 @@ extension SwiftPart {
     /// A worker gets a run only from its leader. So a new run waits in its queue, also if a worker has its parent or predecessor.
     func enterQueue(_ workers: WorkerRegistry, in namespace: Namespace.Number) {
         guard let function = run.state.function, !function.owner.isNode else { return }
-        run.state.function?.owner = workers.queue(for: function, type: run.request.workflowType.name, in: namespace)
+        let queue = workers.queue(for: function, type: run.request.workflowType.name, in: namespace)
+        run.state.function?.owner = queue
         run.state.function?.ownerIncarnation = 0
     }
 

@@ -4,6 +4,7 @@ import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralModel
 import RaftoralOperatorMessages
+import RaftoralRuntime
 import RaftoralTemporalMessages
 
 // What a node takes from a Swift worker, and in which form.
@@ -95,7 +96,8 @@ extension WorkerSession {
 
     /// What the worker of an SDK would report in its place, for `WorkerList`.
     func heartbeat(_ registry: WorkerRegistry, hasStopped: Bool, at milliseconds: Int64) -> [UInt8] {
-        let names = Set(registry.codes(in: worker.namespace).filter { worker.has($0.number) }.map(\.type)).ordered()
+        let names = Set(registry.codes(in: worker.namespace).filter { worker.has($0.number) }.map(\.type))
+            .subtracting(WorkflowRegistry.builtInTypes).ordered()
         let app = WorkerApp(
             repeatMilliseconds: max(1_000, worker.leaseMilliseconds / 2),
             functions: names.prefix(Self.listedNameCount).map { $0.shortened(to: 200) },

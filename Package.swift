@@ -228,6 +228,8 @@ let package = Package(
         program("welcome-worker", "Examples/Worker", "Worker"),
         // The program of docs/swift/limits.md.
         program("report-worker", "Examples/Limits", "Worker"),
+        // The program of docs/swift/objects.md.
+        program("accounts", "Examples/Accounts", "Worker"),
         // The program of docs/tutorials/swift.md.
         program("payroll", "Examples/Payroll", "Raftoral"),
         // The program of docs/swift/workflows.md.

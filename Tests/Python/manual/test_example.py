@@ -37,6 +37,13 @@ def test_caller(program, processes):
         assert (done.returncode, done.stdout) == (0, "fibonacci(20) = 6765\ncolor = green\n"), done.stderr
 
 
+def test_accounts(program, processes):
+    [node] = processes.cluster(1)
+    for _ in range(2):
+        done = subprocess.run([program.parent / "accounts", node.address], capture_output=True, text=True, timeout=300)
+        assert (done.returncode, sorted(done.stdout.splitlines())) == (0, ["ada 300", "bob 200"]), done.stderr
+
+
 @pytest.mark.parametrize(("name", "has_node"), [("greeter", True), ("caller", False), ("welcome-worker", False)])
 def test_only_a_program_with_a_node_links_its_modules_and_libraries(program, name, has_node):
     def listed(*command):

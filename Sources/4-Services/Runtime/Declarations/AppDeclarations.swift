@@ -103,7 +103,7 @@ extension StepQueue {
 
 extension Workflow {
     /// Within this protocol, the name alone could also mean the default.
-    fileprivate static var declaredLimit: WorkflowLimit? { (runLimit as _RunLimit) as? WorkflowLimit }
+    static var declaredLimit: WorkflowLimit? { (runLimit as _RunLimit) as? WorkflowLimit }
 
     static var mistakeInLimit: String? {
         if _RunLimit.self == WorkflowLimit.self || _RunLimit.self == WorkflowLimit?.self { return nil }

@@ -50,6 +50,8 @@ public struct ObjectMethods<Object: DurableObject>: Sendable {
         } else if !Object.isStrict || Object.choice == .fail {
             mistake =
                 "is always strict, and its steps pause: remove `isStrict` and `onMaxAttempts`, and let single steps fail"
+        } else if let limit = Object.declaredLimit, limit.count != nil || limit.countPerKey != nil {
+            mistake = "has a `runLimit`, but a call waits only for its key: limit the queue of its steps instead"
         } else {
             do { _ = try TypedState<Object>(nil) } catch {
                 mistake = "cannot store its `initialState`: \(describe(error))"

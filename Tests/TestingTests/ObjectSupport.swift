@@ -9,7 +9,7 @@ struct Balance: Codable, Equatable {
     var log: [String] = []
 }
 
-struct Account: DurableObject {
+struct Wallet: DurableObject {
     enum Failure: Error, Codable { case overdrawn(by: Int) }
 
     static let initialState = Balance()
@@ -73,17 +73,17 @@ struct Deposits: Workflow {
     func run(_ deposits: [Deposit], _ context: Context<Self>) async throws -> [Int] {
         var balances: [Int] = []
         for one in deposits {
-            balances.append(try await context.call(Account.add, key: one.key, one.cents, id: one.id))
+            balances.append(try await context.call(Wallet.add, key: one.key, one.cents, id: one.id))
         }
         return balances
     }
 }
 
 /// Encodes one value differently each time, as encryption does.
-struct Scrambler: PayloadCodec {
+struct Masker: PayloadCodec {
     func encode(_ payload: Payload) -> Payload {
         let mask = UInt8.random(in: 1 ... .max)
-        return Payload(encoding: "binary/scrambled", data: [mask] + payload.data.map { $0 ^ mask })
+        return Payload(encoding: "binary/masked", data: [mask] + payload.data.map { $0 ^ mask })
     }
 
     func decode(_ payload: Payload) -> Payload { Payload(data: payload.data.dropFirst().map { $0 ^ payload.data[0] }) }
@@ -92,7 +92,7 @@ struct Scrambler: PayloadCodec {
 extension RunningNode {
     func cents(_ keys: String...) async throws -> [Int] {
         var all: [Int] = []
-        for key in keys { all.append(try await read(Account.self, key: key).cents) }
+        for key in keys { all.append(try await read(Wallet.self, key: key).cents) }
         return all
     }
 

@@ -5,7 +5,7 @@ import XCTest
 
 /// The same class, as callers with other code declare it.
 private enum Misread: ObjectClass {
-    static let className = "Account"
+    static let className = "Wallet"
     static let taskQueue = "raftoral/functions"
     static let initialState = Balance()
     static let absent = Method<Int, Int>("absent")
@@ -33,7 +33,7 @@ private struct Lenient: DurableObject {
 
 /// Other code under the name of the class, which has lost the method that a call is in.
 private struct Emptied: DurableObject {
-    static let className = "Account"
+    static let className = "Wallet"
     static let initialState = Balance()
 
     func define(_ methods: inout Methods) {}
@@ -42,81 +42,81 @@ private struct Emptied: DurableObject {
 /// The calls of one object in Swift, as clients make them.
 final class ObjectTests: XCTestCase {
     func testCallsWaitInOrderAndHaveSignalsAndQueries() async throws {
-        try await withTestCluster(Account()) { cluster, time in
-            try await cluster.call(Account.add, key: "ada", 1)
-            let holder = try await cluster.startCall(Account.hold, key: "ada", 10, id: "h")
-            let cancelled = try await cluster.startCall(Account.add, key: "ada", 5_000)
+        try await withTestCluster(Wallet()) { cluster, time in
+            try await cluster.call(Wallet.add, key: "ada", 1)
+            let holder = try await cluster.startCall(Wallet.hold, key: "ada", 10, id: "h")
+            let cancelled = try await cluster.startCall(Wallet.add, key: "ada", 5_000)
             let waiters = [
-                try await cluster.startCall(Account.add, key: "ada", 100),
-                try await cluster.startCall(Account.add, key: "ada", 1_000),
+                try await cluster.startCall(Wallet.add, key: "ada", 100),
+                try await cluster.startCall(Wallet.add, key: "ada", 1_000),
             ]
             try await time.advance(by: .seconds(1))
-            expect(try await holder.query(Account.held), is: 11)
+            expect(try await holder.query(Wallet.held), is: 11)
             expect(try await cluster.cents("ada", "bob"), is: [1, 0])
             try await cancelled.cancel()
             await expectFailure("cancelled") { try await cancelled.result() }
-            try await cluster.startedCall(of: Account.hold, key: "ada", id: "h").send(Account.go, true)
+            try await cluster.startedCall(of: Wallet.hold, key: "ada", id: "h").send(Wallet.go, true)
             expect(try await [holder.result(), waiters[0].result(), waiters[1].result()], is: [11, 111, 1_111])
         }
     }
 
     func testACallWithoutAResultChangesNoState() async throws {
-        try await withTestCluster(Account()) { cluster, time in
-            try await cluster.call(Account.add, key: "ada", 1)
-            do throws(WorkflowRunError<Account.Failure>) {
-                try await cluster.call(Account.add, key: "ada", -3)
+        try await withTestCluster(Wallet()) { cluster, time in
+            try await cluster.call(Wallet.add, key: "ada", 1)
+            do throws(WorkflowRunError<Wallet.Failure>) {
+                try await cluster.call(Wallet.add, key: "ada", -3)
                 XCTFail("no error")
             } catch {
                 guard case .failed(.overdrawn(by: 2)) = error else { return XCTFail("\(error)") }
             }
-            await expectFailure("divide it") { try await cluster.call(Account.fill, key: "ada", 1 << 20) }
-            let holder = try await cluster.startCall(Account.hold, key: "ada", 10)
+            await expectFailure("divide it") { try await cluster.call(Wallet.fill, key: "ada", 1 << 20) }
+            let holder = try await cluster.startCall(Wallet.hold, key: "ada", 10)
             try await time.advance(by: .seconds(1))
             try await holder.terminate()
-            expect(try await cluster.read(Account.self, key: "ada"), is: Balance(cents: 1))
+            expect(try await cluster.read(Wallet.self, key: "ada"), is: Balance(cents: 1))
         }
     }
 
     func testAnIDStandsForOneRequest() async throws {
-        for codec in [nil, Scrambler()] {
-            try await withTestCluster(Account(), codec: codec) { cluster, _ in
+        for codec in [nil, Masker()] {
+            try await withTestCluster(Wallet(), codec: codec) { cluster, _ in
                 let tags = (1...20).map(String.init)
                 for _ in 1...3 {
-                    expect(try await cluster.call(Account.tag, key: "k", Set(tags.shuffled()), id: "a"), is: 20)
+                    expect(try await cluster.call(Wallet.tag, key: "k", Set(tags.shuffled()), id: "a"), is: 20)
                 }
                 await expectFailure("ALREADY_EXISTS") {
-                    try await cluster.call(Account.tag, key: "k", ["other"], id: "a")
+                    try await cluster.call(Wallet.tag, key: "k", ["other"], id: "a")
                 }
-                await expectFailure("ALREADY_EXISTS") { try await cluster.call(Account.add, key: "k", 1, id: "a") }
-                expect(try await cluster.call(Account.add, key: "other key", 1, id: "a"), is: 1)
+                await expectFailure("ALREADY_EXISTS") { try await cluster.call(Wallet.add, key: "k", 1, id: "a") }
+                expect(try await cluster.call(Wallet.add, key: "other key", 1, id: "a"), is: 1)
             }
         }
     }
 
     func testOnlyAChangedStateIsStoredAndClearingDeletesIt() async throws {
-        try await withTestCluster(Account()) { cluster, _ in
+        try await withTestCluster(Wallet()) { cluster, _ in
             let long = "k" + String(repeating: "/", count: 255)
-            for key in ["k%", long, "k-closed"] { try await cluster.call(Account.add, key: key, 5) }
-            try await cluster.call(Account.add, key: "k-unchanged", 0)
-            try await cluster.call(Account.close, key: "k-closed")
+            for key in ["k%", long, "k-closed"] { try await cluster.call(Wallet.add, key: key, 5) }
+            try await cluster.call(Wallet.add, key: "k-unchanged", 0)
+            try await cluster.call(Wallet.close, key: "k-closed")
             var keys: Set<String> = []
-            for try await key in cluster.keys(of: Account.self, prefix: "k") { keys.insert(key) }
+            for try await key in cluster.keys(of: Wallet.self, prefix: "k") { keys.insert(key) }
             expect(keys, is: ["k%", long])
-            await expectFailure("1 to 256 bytes") { try await cluster.call(Account.add, key: long + "x", 1) }
+            await expectFailure("1 to 256 bytes") { try await cluster.call(Wallet.add, key: long + "x", 1) }
             await expectFailure("idReuse") {
-                try await cluster.call(Account.close, key: "k", options: .init(idReuse: .allow))
+                try await cluster.call(Wallet.close, key: "k", options: .init(idReuse: .allow))
             }
         }
     }
 
     func testWhatTheCodeCannotTakeKeepsItsKeyUntilItIsCancelled() async throws {
-        try await withTestCluster(Account()) { cluster, time in
+        try await withTestCluster(Wallet()) { cluster, time in
             let calls = [
-                ("there is no method Account.absent", try await cluster.startCall(Misread.absent, key: "k", 1)),
-                ("the input does not fit Account.add", try await cluster.startCall(Misread.addText, key: "k", "many")),
+                ("there is no method Wallet.absent", try await cluster.startCall(Misread.absent, key: "k", 1)),
+                ("the input does not fit Wallet.add", try await cluster.startCall(Misread.addText, key: "k", "many")),
                 ("has got 2 arguments", try await cluster.startCall(Misread.addTwo, key: "k", (1, nil))),
             ]
-            let next = try await cluster.startCall(Account.add, key: "k", 7)
+            let next = try await cluster.startCall(Wallet.add, key: "k", 7)
             for (reason, call) in calls {
                 try await time.advance(by: .seconds(1))
                 let wait = "\(String(describing: try await call.currentWait))"
@@ -130,8 +130,8 @@ final class ObjectTests: XCTestCase {
     }
 
     func testAStepPausesAndAStateThatCannotBeStoredStalls() async throws {
-        try await withTestCluster(Account(), Stamped()) { cluster, time in
-            let charge = try await cluster.startCall(Account.charge, key: "k")
+        try await withTestCluster(Wallet(), Stamped()) { cluster, time in
+            let charge = try await cluster.startCall(Wallet.charge, key: "k")
             let spoiler = try await cluster.startCall(Stamped.set, key: "k", false)
             let next = try await cluster.startCall(Stamped.set, key: "k", true)
             try await time.advance(by: .seconds(1))
@@ -148,16 +148,16 @@ final class ObjectTests: XCTestCase {
         await expectFailure("the state differs in a replay") {
             try await withTestCluster(Stamped()) { cluster, _ in try await cluster.call(Stamped.stamp, key: "k") }
         }
-        try await withTestCluster(Account(), Deposits(), codec: Scrambler()) { cluster, time in
-            try await cluster.call(Account.add, key: "k", 1)
-            try await cluster.startCall(Account.hold, key: "k", 1, id: "holder")
+        try await withTestCluster(Wallet(), Deposits(), codec: Masker()) { cluster, time in
+            try await cluster.call(Wallet.add, key: "k", 1)
+            try await cluster.startCall(Wallet.hold, key: "k", 1, id: "holder")
             _ = try await cluster.start(Deposits.self, [.init(key: "free", cents: 1), .init(key: "k", cents: 1)])
             try await time.advance(by: .seconds(1))
-            let report = try await cluster.checkReplay(with: Account(), Deposits())
+            let report = try await cluster.checkReplay(with: Wallet(), Deposits())
             expect(report.checkedCount, is: 3)
             expect(report.divergences.map(\.reason), is: [])
-            let reasons = try await cluster.checkReplay(of: "Account", with: Emptied()).divergences.map(\.reason)
-            expect(reasons.map { $0.contains("there is no method Account.") }, is: [true, true])
+            let reasons = try await cluster.checkReplay(of: "Wallet", with: Emptied()).divergences.map(\.reason)
+            expect(reasons.map { $0.contains("there is no method Wallet.") }, is: [true, true])
         }
     }
 

@@ -28,8 +28,8 @@ extension WorkflowClient {
         let values: [Payload]
         do {
             values = try arguments.map { try JSON.encode($0, datesAsText: true) }
-            request.input = try values.flatMap { (try codec?.stored($0) ?? $0).list }
         } catch { throw .unreadable("the input of \(function): \(error)") }
+        request.input = try await stored(json: values, "the input of \(function)", mayBeForeign: true).flatMap(\.list)
         let runsOnce = !id.isEmpty && options.idReuse == nil && !options.terminatesRunning
         if runsOnce {
             request.workflowIDReusePolicy = .rejectDuplicate
@@ -37,7 +37,7 @@ extension WorkflowClient {
         }
         do throws(WorkflowCallError) { _ = try await send(request, kind: .write) } catch {
             guard error.isUsedID, runsOnce, let start = try await firstStart(of: id, as: function),
-                start.run.taskQueue.isExactly(queue), let first = plainValues(in: start.input),
+                start.run.taskQueue.isExactly(queue), let first = try await plainValues(in: start.input),
                 (arguments as [any Encodable]).isSame(values, as: first)
             else { throw error }
         }

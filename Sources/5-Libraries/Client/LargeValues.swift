@@ -12,7 +12,20 @@ extension WorkflowClient {
         try await stored(encoded: try encode(value, name()), mayBeForeign: mayBeForeign)
     }
 
-    func stored(encoded payload: Payload, mayBeForeign: Bool) async throws(WorkflowCallError) -> Payload {
+    /// The arguments of one request.
+    func stored(json values: [Payload], _ name: @autoclosure () -> String, mayBeForeign: Bool)
+        async throws(WorkflowCallError) -> [Payload]
+    {
+        var payloads: [Payload] = []
+        for value in values {
+            let encoded: Payload
+            do { encoded = try codec?.stored(value) ?? value } catch { throw .unreadable("\(name()): \(error)") }
+            payloads.append(try await stored(encoded: encoded, mayBeForeign: mayBeForeign))
+        }
+        return payloads
+    }
+
+    private func stored(encoded payload: Payload, mayBeForeign: Bool) async throws(WorkflowCallError) -> Payload {
         let limit = WorkflowLimits().payloadByteCountMax
         guard let store, PayloadReference.isNeeded(for: payload, limit: limit, mayBeForeign: mayBeForeign) else {
             return payload

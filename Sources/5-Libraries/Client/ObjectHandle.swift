@@ -93,18 +93,13 @@ extension WorkflowClient {
             workflowType: .init(name: call.object.className), taskQueue: .init(name: call.taskQueue, kind: .normal),
             requestID: requestID)
         let values: [Payload]
-        let encoded: [Payload]
         do {
             values = try [JSON.encode(call.method)] + call.arguments()
-            encoded = try values.map { try codec?.stored($0) ?? $0 }
             request.header = try call.header()
         } catch { throw .unreadable("the input of \(call.title): \(error)") }
-        var isComparable = codec == nil
-        for value in encoded {
-            let payload = try await stored(encoded: value, mayBeForeign: call.version == 0)
-            if payload.isReference { isComparable = false }
-            request.input += payload.list
-        }
+        let input = try await stored(json: values, "the input of \(call.title)", mayBeForeign: call.version == 0)
+        request.input = input.flatMap(\.list)
+        let isComparable = codec == nil && !input.contains(where: \.isReference)
         if call.version > 0 {
             request.header = request.header.setting(header: SwiftStart.versionHeader, to: "\(call.version)")
         }

@@ -44,16 +44,15 @@ extension WorkflowClient {
         guard let start = try await startEvent(of: id, run: ""),
             NumberedFields(start.bytes(RunStartField.workflowType)).text(TypeNameField.name).isExactly(className)
         else { return nil }
-        let payloads = NumberedFields(start.bytes(RunStartField.input)).parts(PayloadsField.payloads)
-        var list: [UInt8] = []
-        for payload in payloads { list += try await loaded(Payload(fields: payload))?.list ?? [] }
-        return plainValues(in: list[...])
+        return try await plainValues(in: start.bytes(RunStartField.input))
     }
 
     /// As JSON. Nil: one is unreadable.
-    func plainValues(in list: ArraySlice<UInt8>) -> [Payload]? {
+    func plainValues(in list: ArraySlice<UInt8>) async throws(WorkflowCallError) -> [Payload]? {
         guard let input = try? Temporal.Payloads(decoding: Array(list)) else { return nil }
-        let values = try? input.payloads.map { try codec?.plain(Payload($0)) ?? Payload($0) }
+        var whole: [Payload] = []
+        for payload in input.payloads { whole.append(try await loaded(Payload(payload)) ?? .null) }
+        let values = try? whole.map { try codec?.plain($0) ?? $0 }
         return values?.allSatisfy { $0.encoding == Payload.jsonEncoding } == true ? values : nil
     }
 

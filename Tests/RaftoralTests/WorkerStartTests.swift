@@ -81,6 +81,7 @@ final class WorkerStartTests: LoopTestCase {
         let (certificates, folder) = (try TLSTests.folder.get(), try temporaryDirectory(self))
         let files = [
             "worker": "worker-secret-of-the-test", "reader": "reader-secret-of-the-test", "unknown": "nobody's",
+            "cluster": "cluster-secret-of-the-test",
             "access": """
             token worker sha256:caf255a635b6b76535b30e004e65b8a68aa8afeedcc4b203e3a0d29d693b3444 worker:default operator:default
             token reader sha256:c6c7243b9fa038092c4325151916a9fc79895abcf8680d2b1d38f42a3ce4e3d3 reader
@@ -93,6 +94,7 @@ final class WorkerStartTests: LoopTestCase {
             own.tlsCertificate = certificates + "/node.pem"
             own.tlsKey = certificates + "/node.key"
             own.tlsCA = certificates + "/ca.pem"
+            own.clusterToken = folder + "/cluster"
             own.access = folder + "/access"
             let node = try await nodes.start(
                 NodeConfiguration(address: .anyPort, dataDirectory: "/data", bootstrap: true), security: own)

@@ -191,7 +191,8 @@ final class SimulatedNetwork {
         _ completion: @escaping (Result<any Connection, NetworkError>) -> Void
     ) {
         let attempt = Attempt(loop: loop, completion: completion)
-        let address = detour.flatMap { $0.from == address && $0.hosts.contains(loop.host) ? $0.to : nil } ?? address
+        let named = names[address].flatMap { random.pick($0()) } ?? address
+        let address = detour.flatMap { $0.from == named && $0.hosts.contains(loop.host) ? $0.to : nil } ?? named
         world.schedule(after: timeout) { attempt.end(.failure(.timedOut(address))) }
         world.schedule(after: latency(loop.host, address.host)) { [self] in
             arrive(attempt, from: loop, at: address)

@@ -51,6 +51,15 @@ final class ObjectCallerTests: XCTestCase {
         }
     }
 
+    func testAMethodChangesItsStateWithinASaga() async throws {
+        try await withTestCluster(Wallet()) { cluster, _ in
+            try await cluster.call(Wallet.add, key: "source", 10)
+            try await cluster.call(Wallet.pull, key: "target", 3)
+            await expectFailure("too much") { try await cluster.call(Wallet.pull, key: "target", 6) }
+            expect(try await cluster.cents("source", "target"), is: [7, 3])
+        }
+    }
+
     func testACancelledCallerLearnsTheOutcome() async throws {
         try await withTestCluster(Wallet(), Transfer()) { cluster, time in
             try await cluster.call(Wallet.add, key: "source", 10)

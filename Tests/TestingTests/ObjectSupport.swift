@@ -24,6 +24,8 @@ struct Wallet: DurableObject {
     static let charge = Method<Void, Void>("charge")
     /// A child adds 1 to this key.
     static let relay = Method<String, String>("relay")
+    /// Moves this sum from the key `source` to its own, and refuses more than 5.
+    static let pull = Method<Int, Void>("pull")
     static let go = Signal<Bool>("go")
     static let held = Query<Int>("held")
 
@@ -52,6 +54,14 @@ struct Wallet: DurableObject {
         methods.on(Self.close) { state, context in try context.clear(&state) }
         methods.on(Self.charge) { state, context in
             state.cents += try await context.step("charge", retry: .none) { () -> Int in throw BankIsDown() }
+        }
+        methods.on(Self.pull) { cents, state, context in
+            try await context.saga { saga in
+                try await context.call(Self.add, key: "source", -cents)
+                try saga.undoCall(Self.add, key: "source", cents)
+                state.cents += cents
+                if cents > 5 { throw WorkflowFailure("too much") }
+            }
         }
         methods.on(Self.relay) { key, _, context in
             try await context.child(Deposits.self, [.init(key: key, cents: 1)], id: "relay of \(context.key)")

@@ -84,10 +84,10 @@ final class ObjectTests: XCTestCase {
                 for _ in 1...3 {
                     expect(try await cluster.call(Wallet.tag, key: "k", Set(tags.shuffled()), id: "a"), is: 20)
                 }
-                await expectFailure("ALREADY_EXISTS") {
+                await expectFailure("alreadyExists") {
                     try await cluster.call(Wallet.tag, key: "k", ["other"], id: "a")
                 }
-                await expectFailure("ALREADY_EXISTS") { try await cluster.call(Wallet.add, key: "k", 1, id: "a") }
+                await expectFailure("alreadyExists") { try await cluster.call(Wallet.add, key: "k", 1, id: "a") }
                 expect(try await cluster.call(Wallet.add, key: "other key", 1, id: "a"), is: 1)
             }
         }

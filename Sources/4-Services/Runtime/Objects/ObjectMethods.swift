@@ -63,6 +63,8 @@ public struct ObjectMethods<Object: DurableObject>: Sendable {
     /// - Parameter input: the name of the method.
     func serve(_ context: WorkflowContext, _ input: Payload) async throws -> Payload {
         let (id, body, stored) = try take(input, in: context)
+        // A check of a call that waits for its key can only judge its method and its input.
+        guard context.execution.value.run.objects.hasKey else { return .null }
         var state = stored.value
         let before = try JSON.encode(state, datesAsText: true)
         let result = try await body(&state, ObjectContext(context, key: id.key))
@@ -81,7 +83,9 @@ public struct ObjectMethods<Object: DurableObject>: Sendable {
     private func take(_ input: Payload, in context: WorkflowContext) throws -> (ObjectID, Body, TypedState<Object>) {
         let execution = context.execution.value
         let given = execution.run.objects
-        guard let id = execution.ownObject.flatMap(ObjectID.init) else {
+        guard given.hasKey || execution.isCheck,
+            let id = ObjectID.text(ofCall: context.workflowID).flatMap(ObjectID.init)
+        else {
             throw execution.refuseInput(
                 "\"\(Object.className)\" is a class of objects, and this run is no call of a method")
         }

@@ -140,7 +140,7 @@ struct WorkflowView: Encodable {
         namesCalls = answer.namesCalls ? true : nil
         followsContract = answer.followsContract ? true : nil
         objects = answer.objects.flatMap {
-            $0.hasKey || $0.salt != nil ? Data($0.encoded()).base64EncodedString() : nil
+            $0 == RunObjects(keys: $0.keys, origin: $0.origin) ? nil : Data($0.encoded()).base64EncodedString()
         }
         isRepaired = answer.isRepaired ? true : nil
     }

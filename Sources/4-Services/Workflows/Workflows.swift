@@ -347,6 +347,7 @@ package final class Workflows: GroupService {
         group.isLeader && group.proposalCount == 0 && deadlines.inFlightCount == 0 && runs.loader.isIdle
             && ownership.runtime.isAtRest && timedJobs.allSatisfy { $0.inFlightCount == 0 }
             && (millisecondsToNextDeadline ?? 1) > 0 && dispatcher.timeToNextStep != 0 && !isAdmittingRuns
+            && !engine.namespaces.mayBeCounting
     }
 
     /// Until time brings something to a workflow; 0: it has. Nil: time alone brings nothing.

@@ -12,6 +12,8 @@ from pathlib import Path
 # The libraries of Package.swift, without the simulator. They add the types that their files PublicNames.swift name, and
 # those of their properties.
 PUBLIC_MODULES = {"Raftoral", "Client", "Worker", "S3", "Testing", "Tracing", "Lifecycle", "WorkerLifecycle"}
+# No library offers their types, and some of those have the same name as a public one.
+UNREACHABLE_MODULES = {"Simulator", "EngineMessages"}
 PUBLIC_LIST = "docs/public-api.txt"
 COMMENT = re.compile(r"(?:^|[ \t])(?://|# ).*", re.MULTILINE)
 MODIFIERS = r"(?:(?:@\w+(?:\([^)\n]*\))?|[a-z]+(?:\(\w+\))?) )*?"
@@ -63,7 +65,7 @@ class Sources:
         waiting = set(re.findall(r"\bRaftoral\w+\.(\w+)", names))
         lines_by_name: dict[str, set[str]] = {}
         for path, code in self.swift.items():
-            if path.parts[2] == "Simulator":
+            if path.parts[2] in UNREACHABLE_MODULES:
                 continue
             for outer, name, text, is_public in declarations(code):
                 top = [*outer, name][0].split(".")[0]

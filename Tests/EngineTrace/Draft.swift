@@ -126,7 +126,8 @@ final class Draft {
             guard
                 let number = UInt64(word) ?? (named ?? Int64(word) ?? milliseconds(word)).map(UInt64.init(bitPattern:))
             else { throw ScriptError("\(field.name) cannot be '\(word)'") }
-            return Self.varint(key) + Self.varint(number)
+            guard field.type == PROTOBUF_C_TYPE_FIXED64 else { return Self.varint(key) + Self.varint(number) }
+            return Self.varint(key | 1) + withUnsafeBytes(of: number.littleEndian) { Array($0) }
         }
     }
 

@@ -67,6 +67,7 @@ struct Printer {
         if let shape = field.shape { return message(bytes, shape) }
         switch field.type {
         case PROTOBUF_C_TYPE_DOUBLE: return "\(Double(bitPattern: bits))"
+        case PROTOBUF_C_TYPE_FIXED64 where wireType == 1: return "\(bits)"
         case PROTOBUF_C_TYPE_FLOAT: return "\(Float(bitPattern: UInt32(truncatingIfNeeded: bits)))"
         case PROTOBUF_C_TYPE_STRING, PROTOBUF_C_TYPE_BYTES: return text(bytes, named: field.name)
         default:

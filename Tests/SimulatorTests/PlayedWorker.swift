@@ -47,7 +47,11 @@ final class PlayedWorker {
         failure = nil
         callCount = 0
         isPolling = true
+        let before = leaseCount
         send(exchange)
+        test.waitUntil("the worker has a lease") { leaseCount > before }
+        // Its next call reaches the leader.
+        test.letTimePass(.milliseconds(50))
         return self
     }
 

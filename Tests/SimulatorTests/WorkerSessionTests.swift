@@ -5,6 +5,7 @@ import RaftoralMessages
 import RaftoralModel
 import RaftoralOperatorMessages
 import RaftoralProtobuf
+import RaftoralRuntime
 import RaftoralTemporalMessages
 import RaftoralTransport
 import XCTest
@@ -13,7 +14,7 @@ import XCTest
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 
-/// Three nodes without code, and the protocol of Swift workers.
+/// Three nodes, and the protocol of Swift workers.
 class ClusterWithWorkers: ClusterOfShards {
     private var workers: [PlayedWorker] = []
 
@@ -46,6 +47,15 @@ class ClusterWithWorkers: ClusterOfShards {
 }
 
 final class WorkerRefusalTests: ClusterWithWorkers {
+    override var registry: WorkflowRegistry {
+        var registry = WorkflowRegistry()
+        registry.register("OnNodes") { context in
+            try await context.sleep(for: .seconds(3_600))
+            return 0
+        }
+        return registry
+    }
+
     func testEveryOtherCommandIsRefusedAndReachesNoLog() throws {
         let owner = try worker("a").open()
         let run = try startRun("w")
@@ -85,7 +95,7 @@ final class WorkerRefusalTests: ClusterWithWorkers {
         let (own, neighbour) = (try worker("a").open(), try worker("b", types: ["G"]).open())
         let tenant = try worker("c", in: "shop").open()
         let (mine, theirs, foreign) = (try startRun("w"), try startRun("x", type: "G"), try startRun("w", in: "shop"))
-        let ofNode = try startRun("n", type: "fibonacci")
+        let ofNode = try startRun("n", type: "OnNodes")
         waitUntil("each has its run") { own.runs == [mine] && neighbour.runs == [theirs] && tenant.runs == [foreign] }
         letTimePass(.seconds(1))
         let before = appliedIndex
@@ -298,20 +308,6 @@ final class WorkerSessionTests: ClusterWithWorkers {
         for worker in workers { XCTAssertEqual(Double(worker.runs.count), 10, accuracy: 1) }
     }
 
-    func testALongHistoryComesInPagesAndOnlyOnce() throws {
-        let owner = try worker("a").open()
-        let run = try startRun("w")
-        waitUntil("the worker has the run") { owner.runs == [run] }
-        for position in 0..<6 as Range<UInt32> {
-            let command = owner.checkpoint(run, at: position, value: Array(repeating: 0x31, count: 600_000))
-            XCTAssertEqual(try owner.outcome(of: command).kind, .applied)
-        }
-        XCTAssertEqual(owner.deltas.flatMap(\.records).count, 6)
-        try owner.open()
-        waitUntil("the whole run has come again") { owner.deltas.flatMap(\.records).count == 12 }
-        XCTAssertLessThan(owner.answerByteCountMax, 1_300_000)
-    }
-
     func testARunWithoutWorkersIsStuckUntilOneComes() throws {
         try call(CloseSessionRequest(key: try worker("a").open().request.key))
         let run = try startRun("w")
@@ -390,5 +386,27 @@ final class WorkerSessionTests: ClusterWithWorkers {
         waitUntil("each session has its half") { lower.runs == [runs[0]] && upper.runs == [runs[1]] }
         XCTAssertEqual(try lower.outcome(of: command).kind, .lost)
         XCTAssertEqual(try upper.outcome(of: command).kind, .applied)
+    }
+}
+
+final class WorkerPageTests: ClusterWithWorkers {
+    override var limits: Limits {
+        var limits = Limits()
+        limits.log.segmentByteCount = 8 << 20
+        return limits
+    }
+
+    func testALongHistoryComesInPagesAndOnlyOnce() throws {
+        let owner = try worker("a").open()
+        let run = try startRun("w")
+        waitUntil("the worker has the run") { owner.runs == [run] }
+        for position in 0..<6 as Range<UInt32> {
+            let command = owner.checkpoint(run, at: position, value: Array(repeating: 0x31, count: 600_000))
+            XCTAssertEqual(try owner.outcome(of: command).kind, .applied)
+        }
+        XCTAssertEqual(owner.deltas.flatMap(\.records).count, 6)
+        try owner.open()
+        waitUntil("the whole run has come again") { owner.deltas.flatMap(\.records).count == 12 }
+        XCTAssertLessThan(owner.answerByteCountMax, 1_300_000)
     }
 }

@@ -234,7 +234,8 @@ extension ExecutionCommand.Start {
             runID: change.makeRunID(start.workflowID, seed: change.rules.makesUniqueKeys ? start.seed : 0),
             request: .init(
                 workflowID: start.workflowID, workflowType: .init(name: start.type),
-                taskQueue: .normal(Execution.functionQueue), input: start.input.list, identity: "node \(start.owner)",
+                taskQueue: .normal(Execution.functionQueue), input: start.input.list,
+                identity: start.owner.isNode || !change.rules.hasSwiftWorkers ? "node \(start.owner)" : "raftoral",
                 requestID: start.requestID),
             function: .init(
                 version: start.version, owner: start.owner, ownerIncarnation: start.ownerIncarnation, epoch: 1,

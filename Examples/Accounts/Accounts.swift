@@ -51,18 +51,22 @@ enum Stock: ObjectClass {
     static let reserve = Method<(String, Int), Bool>("reserve")
 }
 
+func payRent(_ cluster: some WorkflowClient) async throws {
+    try await cluster.call(Account.add, key: "ada", 500, id: "payment-7")
+    let order = Transfer.Order(source: "ada", target: "bob", cents: 200)
+    _ = try await cluster.start(Transfer.self, order, id: "rent").result()
+    for try await key in cluster.keys(of: Account.self) {
+        print(key, try await cluster.read(Account.self, key: key).cents)
+    }
+}
+
 @main
 struct Accounts {
     static func main() async throws {
         let peers = CommandLine.arguments.dropFirst().compactMap { HostPort($0) }
         guard !peers.isEmpty else { return print("usage: accounts HOST:PORT…") }
         try await withWorker(WorkerConfiguration(peers: peers), workflows: Account(), Transfer()) { cluster in
-            try await cluster.call(Account.add, key: "ada", 500, id: "payment-7")
-            let order = Transfer.Order(source: "ada", target: "bob", cents: 200)
-            _ = try await cluster.start(Transfer.self, order, id: "rent").result()
-            for try await key in cluster.keys(of: Account.self) {
-                print(key, try await cluster.read(Account.self, key: key).cents)
-            }
+            try await payRent(cluster)
         }
     }
 }

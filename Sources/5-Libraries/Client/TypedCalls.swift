@@ -3,7 +3,7 @@ import RaftoralCoreMessages
 import RaftoralRuntime
 
 /// Stands for the calls of one method where the type of a workflow is asked for. Nothing has a value of it.
-public enum ObjectCall<Class: ObjectClass, Output: Sendable>: Workflow {
+public enum MethodRun<Class: ObjectClass, Output: Sendable>: Workflow {
     public typealias Failure = Class.Failure
 
     public static var _outputIsCodableOrVoid: Bool { true }
@@ -13,7 +13,7 @@ public enum ObjectCall<Class: ObjectClass, Output: Sendable>: Workflow {
 }
 
 /// A call of an object. It has a result, signals, queries and paused steps, as any workflow has.
-public typealias StartedCall<Class: ObjectClass, Output: Sendable> = StartedWorkflow<ObjectCall<Class, Output>>
+public typealias StartedCall<Class: ObjectClass, Output: Sendable> = StartedWorkflow<MethodRun<Class, Output>>
 
 extension WorkflowClient {
     /// Calls a method of an object, and awaits its result. A call that ends without one changes no state.

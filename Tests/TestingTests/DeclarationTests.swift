@@ -185,6 +185,8 @@ final class DeclarationTests: XCTestCase {
             let run = try await cluster.start(Notify.self, "flaky")
             try await time.advance(by: .seconds(1))
             expect(try await run.currentWait?.summary, is: #"its turn in the step queue "mail""#)
+            let queue = Temporal.DescribeTaskQueueRequest(taskQueue: .init(name: "mail"), taskQueueType: .activity)
+            expect(try await cluster.send(queue, kind: .read).stats?.approximateBacklogCount, is: 1)
             try await time.advance(by: .seconds(3_000))
             expect(
                 try await run.currentWait?.summary,

@@ -106,15 +106,16 @@ struct StoredTask: Hashable {
         return keys
     }
 
-    /// - Parameter filter: nil counts the tasks of all versions.
+    /// - Parameter filter: nil counts the tasks of all versions, and among activities also the Swift steps of that name.
     static func backlog(
         of queue: TaskQueueKey, _ filter: VersionFilter?, _ owned: OwnedRows, in database: StateDatabase
     )
         throws(StorageError) -> Backlog
     {
         var backlog = Backlog()
+        let steps = queue.kind == .activity && filter == nil ? ", \(TaskQueueKey.Kind.step.rawValue)" : ""
         try database.each(
-            "SELECT priority, due_ms FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ? AND \(OwnedRows.ofTask)"
+            "SELECT priority, due_ms FROM run_tasks WHERE namespace = ? AND queue = ? AND kind IN (?\(steps)) AND \(OwnedRows.ofTask)"
                 + (filter == nil ? "" : " AND \(VersionFilter.condition)"),
             queue.values + owned.taskValues + (filter?.values ?? [])
         ) {

@@ -61,9 +61,11 @@ package struct QueueDescription {
         backlog = Backlog()
         for queue in versions { queue.count(into: &backlog) }
         for key in keys where type == .nexus { workflows.nexusQueues?.countTasks(of: key, into: &backlog) }
+        let steps = workflows.engine.namespaces[number: key.namespace]?.slotCounts.waitingSteps[UTF8Key(key.name)]
         isInMemory =
             type == .nexus
-            || !versions.contains(where: \.hasUnread) && (versions.count == keys.count || dispatcher.knowsAllQueues)
+            || (steps == nil || type != .activity) && !versions.contains(where: \.hasUnread)
+                && (versions.count == keys.count || dispatcher.knowsAllQueues)
         now = dispatcher.now
         milliseconds = dispatcher.group.milliseconds
         for version in versions { version.forgetPollers(before: now - min(now, TaskDispatcher.pollerMemory)) }

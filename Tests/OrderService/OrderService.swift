@@ -12,7 +12,7 @@ struct OrderService {
         usage: order-service --address HOST:PORT [--bootstrap | --peers HOST:PORT [--spare] [--non-voter]] [--release 2]
                order-service --worker HOST:PORT,... [--namespace NAME] [--release 2]
                order-service --replay FILE
-               order-service --stream ID --peers HOST:PORT [--after CURSOR]
+               order-service --stream ID --peers HOST:PORT,... [--after CURSOR]
         Workers and replays take --store FOLDER or --store s3://BUCKET/PREFIX.
         With --objects JSON, it has the code of Objects.swift instead, and --check replays the open runs with that.
         """
@@ -25,8 +25,8 @@ struct OrderService {
                     file, with: BuyOrder(world: world), Shipment(world: world), Count(), Relay(), store: Interop.store)
                 print("same")
             } catch { print("\(error)") }
-        } else if let id = flag("--stream"), let peer = flag("--peers").flatMap({ HostPort($0) }) {
-            try await Interop.printStream(of: id, at: [peer])
+        } else if let id = flag("--stream"), let peers = flag("--peers") {
+            try await Interop.printStream(of: id, at: peers.split(separator: ",").compactMap { HostPort(String($0)) })
         } else if CommandLine.arguments.contains("--check") {
             try await checkBank()
         } else if let peers = flag("--worker") {

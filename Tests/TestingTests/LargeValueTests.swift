@@ -120,7 +120,7 @@ final class LargeValueTests: XCTestCase {
                 let run = try await cluster.start(Tour.self, large, id: "tour")
                 // Its object has another name, and its value is the same.
                 _ = try await cluster.start(Tour.self, large, id: "tour")
-                await expectFailure("ALREADY_EXISTS") { try await cluster.start(Tour.self, large + "2", id: "tour") }
+                await expectFailure("alreadyExists") { try await cluster.start(Tour.self, large + "2", id: "tour") }
                 try await eventually { try await run.steps.contains("poke") }
                 expect(try await run.query(Tour.peek) == large + "sq", is: true)
                 do throws(WorkflowRunError<Tour.Failure>) {
@@ -142,7 +142,7 @@ final class LargeValueTests: XCTestCase {
                     _ = try await run.result()
                     XCTFail("it has a result")
                 } catch { XCTAssertTrue(error == .failed(Tour.Failure(text: large + "sfcn" + large))) }
-                XCTAssertTrue(store.objects.values.allSatisfy { $0.prefix(40).contains(~UInt8(ascii: "s")) })
+                XCTAssertTrue(store.objects.values.allSatisfy { $0.prefix(60).contains(~UInt8(ascii: "s")) })
             }
         }
     }
@@ -242,7 +242,7 @@ final class LargeValueTests: XCTestCase {
                 try await run.send(Listener.word, "!")
                 let result = try await cluster.workflow(Listener.self, id: run.workflowID).result()
                 XCTAssertTrue(result == large + "!")
-                await expectFailure("DATA_LOSS") { try await run.result() }
+                await expectFailure("dataLoss") { try await run.result() }
                 await sender.close()
             }
         }

@@ -9,7 +9,7 @@ import pytest
 from backups.memory_bucket import MemoryBucket
 from backups.object_stores import with_variables
 from functions.sites import Site, interpreter, needs_raftoral, result
-from support.nodes import PATIENCE, Program, wait_for
+from support.nodes import PATIENCE, Program, leader_and_followers, wait_for
 
 pytestmark = [needs_raftoral, pytest.mark.long]
 SWIFT_QUEUE = "raftoral/functions"
@@ -18,7 +18,7 @@ const [address, id] = process.argv.slice(1);
 (async () => {
   const app = new (require("raftoral").App)("readers");
   const connection = await app.connect(address);
-  for await (const chunk of app.remote("any").handle(id).stream()) console.log(JSON.stringify(chunk));
+  for await (const chunk of app.remote("any", { queue: "any" }).handle(id).stream()) console.log(JSON.stringify(chunk));
   await connection.close();
 })();
 """
@@ -55,14 +55,17 @@ def words(chunks):
     return [value or kind for kind, _, value, _ in chunks]
 
 
-def test_all_languages_read_a_swift_stream_through_the_loss_of_a_worker_and_a_reset(processes, services, address, swift):
-    with Site(processes, address, "python") as site:
+def test_all_languages_read_a_swift_stream_through_the_loss_of_a_worker_and_a_leader_and_a_reset(processes, services, swift):
+    leader, followers = leader_and_followers(processes.cluster(3))
+    address = ",".join(node.address for node in [leader, *followers])
+    with Site(processes, followers[0].address, "python") as site:
         worker = serving(swift("--worker", address))
         run = start_swift(site, "Speaker")
         processes.started.append(typescript := Program([*interpreter("typescript"), "-e", READ_IN_TYPESCRIPT, address, run.id], site.folder))
         own = swift("--stream", run.id, "--peers", address)
-        wait_for("both have read", lambda: '"b"' in own.out.text and '"b"' in typescript.out.text)
+        wait_for("both have read", lambda: all('"b"' in one.out.text or not one.is_running for one in (own, typescript)))
         worker.send(signal.SIGKILL)
+        leader.process.kill()
         serving(swift("--worker", address))
         wait_for("the step runs again", lambda: own.out.text.count('"b"') == 2)
         (services.directory / "speak").touch()

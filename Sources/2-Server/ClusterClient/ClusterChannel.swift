@@ -228,7 +228,8 @@ public final class ClusterChannel {
     }
 
     private func isRepeated(_ call: PendingCall, after failure: AttemptFailure) -> Bool {
-        guard !isClosed else { return false }
+        // A caller that waited for room would only be a further backlog.
+        guard !isClosed, failure.status.cause != .backlogFull else { return false }
         switch (call.kind, failure.status.code) {
         case (.once, .unavailable): return !failure.wasSent
         case (.read, .unavailable), (.read, .resourceExhausted), (.write, .unavailable), (.write, .resourceExhausted):

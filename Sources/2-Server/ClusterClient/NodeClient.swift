@@ -83,6 +83,7 @@ extension GRPCStatus {
                 status.cause = .busyWorkflow
             case ErrorReason.typeName:
                 let reason = ErrorReason(errorInfo: content)
+                if reason == .backlogFull { status.cause = .backlogFull }
                 if reason == .idInUse { status.cause = .idInUse }
                 if reason == .unknownType { status.cause = .unknownType }
                 if reason == .standbySwitch { status.cause = .standbySwitch }

@@ -35,6 +35,8 @@ public struct GRPCStatus: Error, Equatable, Sendable, CustomStringConvertible {
         case unknownNamespace
         /// One workflow is busy, and no limit of the server is reached.
         case busyWorkflow
+        /// The key of an object has as many waiting calls as its namespace allows.
+        case backlogFull
         /// The id belongs to another request.
         case idInUse
         /// No node has a Swift workflow of the type.

@@ -57,7 +57,8 @@ package final class RemoteRuntime {
     package var ownerIDs: [NodeID] { sessions.compactMap { $0.registration?.owner } }
     package var heldRunCount: Int { sessions.reduce(0) { $0 + ($1.registration?.runCount ?? 0) } }
 
-    /// - Parameter completion: hears once that the first session is open, or why the worker has ended instead. A stop is no error.
+    /// - Parameter completion: hears once that all shards know the worker, or why it has ended instead. At the timeout, one is enough.
+    ///   A stop is no error.
     ///   Without it, the worker tries for ever, whatever the cluster answers.
     package func start(_ completion: ((WorkerError?) -> Void)? = nil) {
         guard case .new = phase else { return completion?(nil) ?? () }
@@ -65,7 +66,8 @@ package final class RemoteRuntime {
         if let completion {
             let deadline = context.options.startTimeout.map {
                 context.clock.schedule(after: $0) { [weak self] in
-                    self.map { $0.didStart(.unreachable($0.lastFailure)) }
+                    guard let self else { return }
+                    sessions.contains { $0.registration != nil } ? didOpen() : didStart(.unreachable(lastFailure))
                 }
             }
             phase = .starting(completion, deadline: deadline)
@@ -118,6 +120,13 @@ package final class RemoteRuntime {
         for completion in completions { completion() }
     }
 
+    private func didOpen() {
+        guard case .starting = phase else { return }
+        let types = context.registry.types.joined(separator: ", ")
+        context.log(.info, "this worker takes runs", ["namespace": "\(context.namespace)", "workflows": "\(types)"])
+        didStart(nil)
+    }
+
     private func didStart(_ error: WorkerError?) {
         guard case .starting(let completion, let deadline) = phase else { return }
         deadline?.cancel()
@@ -134,15 +143,8 @@ package final class RemoteRuntime {
             switch event {
             case .opened(let next):
                 link(session, to: next)
-                if case .starting = phase {
-                    context.log(
-                        .info, "this worker takes runs",
-                        [
-                            "namespace": "\(context.namespace)",
-                            "workflows": "\(context.registry.types.joined(separator: ", "))",
-                        ])
-                }
-                didStart(nil)
+                // A shard refuses to start a workflow whose code it has never heard of.
+                if next == 0 { didOpen() }
             case .failed(let status):
                 lastFailure = status
                 if let error = WorkerError(lasting: status, namespace: context.namespace) { didStart(error) }

@@ -76,6 +76,9 @@ async def describe(client: Client, described: pb.DescribeWorkflowExecutionRespon
         is_encoded = step.id in known and str(step.error).endswith(f": {ENCODED_MESSAGE}")
         known[step.id] = dataclasses.replace(step, error=known[step.id].error or step.error) if is_encoded else step
     steps = [known.get(step.id, step) if step.status == "waiting" else step for step in steps]
+    # A paused step of a Swift run has no event yet.
+    recorded = {step.id for step in steps}
+    steps += [step for step in known.values() if step.pause and step.id not in recorded]
     return RunDescription(**vars(info_of(run)), steps=steps, timeline=await timeline_of(client, run.execution), wait=wait)
 
 

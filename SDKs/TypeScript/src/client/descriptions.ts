@@ -20,6 +20,9 @@ export async function describe(client: Client, described: api.DescribeWorkflowEx
   // The pauses are read last, so a wait for a paused step comes with that step.
   const open = isOpen ? [...described.pendingActivities.map(pendingStep), ...(await pausedSteps(client, described))] : [];
   const known = new Map(open.map((step) => [step.id, step]));
+  // A paused step of a Swift run has no event yet.
+  const recorded = new Set(steps.map((step) => step.id));
+  steps.push(...open.filter((step) => step.pause && !recorded.has(step.id)));
   const timeline = await timelineOf(client, run.execution);
   return {
     ...infoOf(run),

@@ -55,7 +55,9 @@ struct OrderService {
 
     private static func checkBank() async throws {
         let thread = try LoopThread()
-        let report = try await withBankClient { try await $0.checkReplay(on: thread.loop, workflows: register) }
+        let report = try await withBankClient {
+            try await $0.checkReplay(of: BankOptions.given?.queue, on: thread.loop, workflows: register)
+        }
         await thread.end()
         print(report)
         exit(report.checkedCount > 0 && report.divergences.isEmpty ? 0 : 1)

@@ -71,6 +71,10 @@ class Bank(Site):
         describe = rpc.WorkflowServiceStub(self.channel).DescribeWorkflow
         return wait_for("the wait", lambda: any(one.key == "go" for one in describe(request, timeout=PATIENCE).checkpoints))
 
+    def reset(self, run, **fields):
+        """To the beginning. That of a Swift run is the event of its first call."""
+        super().reset(run, 2 if self.is_swift else 4, **fields)
+
     def stall(self, run):
         if not self.is_swift:
             return super().stall(run)

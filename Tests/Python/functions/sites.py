@@ -126,10 +126,10 @@ class Site(contextlib.ExitStack):
     def await_events(self, run, kind, count=1):
         return wait_for(kind, lambda: len(found := self.events(run, kind)) >= count and found)
 
-    def reset(self, run, **fields):
-        """To the first workflow task."""
+    def reset(self, run, event=4, **fields):
+        """By default to the first workflow task."""
         names = {"workflow_execution": {"workflow_id": run.id}, "request_id": str(uuid.uuid4())}
-        self.player(run).call("ResetWorkflowExecution", reason="again", workflow_task_finish_event_id=4, **names, **fields)
+        self.player(run).call("ResetWorkflowExecution", reason="again", workflow_task_finish_event_id=event, **names, **fields)
 
     def begin_update(self, run, name):
         """Does not wait for an answer."""

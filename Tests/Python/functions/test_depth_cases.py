@@ -7,12 +7,13 @@ import raftoral
 from raftoral._wire.names import VALUE_DEPTH_MAX
 
 from functions import banks as fixtures
-from functions.banks import add
+from functions.banks import SWIFT, add
 from functions.pauses import await_pause
 from functions.sites import failure, needs_raftoral, result
 
 pytestmark = needs_raftoral
 bank, banks, language = fixtures.bank, fixtures.banks, fixtures.language
+of_functions = pytest.mark.not_for(*SWIFT, reason="the node limits the depth of messages and answers only for durable functions")
 EXCESS = f"nested more than {VALUE_DEPTH_MAX} levels"
 
 
@@ -21,6 +22,7 @@ def nested(depth):
     return json.loads("[" * depth + json.dumps('\\"[{' * 300 + "\\") + "]" * depth)
 
 
+@of_functions
 def test_an_argument_at_the_limit_arrives_and_a_deeper_one_is_refused(bank):
     @raftoral.App(bank.queue).function
     async def own(ctx, value):
@@ -44,8 +46,9 @@ def test_an_argument_at_the_limit_arrives_and_a_deeper_one_is_refused(bank):
     assert bank.do("signal", ["size", nested(VALUE_DEPTH_MAX - 2)]) == [1]
 
 
+@of_functions
 def test_a_deep_answer_to_a_paused_step_is_refused(bank):
-    await_pause(bank, run := bank.begin("answer", ["step", "down"]), {"python": "OSError", "typescript": "Error"}.get(bank.language, "Outage"))
+    await_pause(bank, run := bank.begin("answer", ["step", "down"]), "OSError" if bank.language == "python" else "Error")
     [step] = run.describe().steps
     with pytest.raises(raftoral.CallError, match=EXCESS):
         run.complete_step(step.pause, nested(VALUE_DEPTH_MAX + 1))
@@ -53,7 +56,9 @@ def test_a_deep_answer_to_a_paused_step_is_refused(bank):
     assert result(run) == [None]
 
 
-@pytest.mark.parametrize("depth", [VALUE_DEPTH_MAX + 1, 300, 100_000])
+@pytest.mark.parametrize("depth", [
+    VALUE_DEPTH_MAX + 1, 300, pytest.param(100_000, marks=pytest.mark.not_for(*SWIFT, reason="such a value overflows the stack of `Codable`")),
+])  # fmt: skip
 def test_a_state_beyond_the_limit_fails_its_call_and_frees_the_key(bank, depth):
     key = f"state-{depth}"
     bank.do(key, ["nest", VALUE_DEPTH_MAX], add(1))

@@ -154,6 +154,7 @@ def test_a_caller_is_not_reset_to_before_the_calls_of_its_saga(bank):
 def test_a_child_that_starts_again_stalls_at_the_call_that_its_former_run_has_undone(bank):
     script = bank.function("script")
     parent = bank.start("script", [RECEIVE, ["child", [RECEIVE, ["lend", "lender", [RECEIVE]]]]])
+    bank.await_receive(parent)
     parent.signal("go")
     [started] = bank.await_events(parent, "child_workflow_execution_started")
     child = bank.client.handle(script, started.workflow_execution.workflow_id)
@@ -166,9 +167,7 @@ def test_a_child_that_starts_again_stalls_at_the_call_that_its_former_run_has_un
     bank.await_events(parent, "child_workflow_execution_started")
     child.signal("go")
     child.signal("go")
-    wait_for("its stall or end", lambda: bank.events(child, "workflow_task_failed") or bank.events(child, "workflow_execution_completed"))
-    assert not bank.events(child, "workflow_execution_completed")
-    assert "may have undone it" in bank.events(child, "workflow_task_failed")[0].failure.message
+    assert "may have undone it" in bank.stall(child).message and child.status() == "running"
     assert bank.cents("lender") == [0]
     child.terminate()
 

@@ -1,6 +1,7 @@
 """Conformance cases: the calls of one object, and its state."""
 
 import json
+import re
 import signal
 import threading
 
@@ -36,7 +37,7 @@ def test_an_id_acts_once_from_clients_and_functions(bank):
     assert bank.do("once", add(2), id="b") == [3]
     with pytest.raises(raftoral.IdInUse):
         bank.do("once", add(50), id="b")
-    assert "another input" in bank.outside("call", "once", add(50), id="a")
+    assert re.search("another (function, method, queue or )?input", bank.outside("call", "once", add(50), id="a"))
     assert bank.script(["try", call("once", add(50), id="a")]) == ["NotStarted"]
     holder = bank.hold("once", add(4), id="c")
     bank.await_events(joiner := bank.start("script", [call("once", add(4), RECEIVE, id="c")]), "child_workflow_execution_started")
@@ -88,9 +89,10 @@ def test_clearing_affects_one_key(bank):
 
 
 def test_a_call_that_the_worker_cannot_take_keeps_its_key_until_it_is_cancelled_or_times_out(bank):
+    remedy = "Deploy code that takes it" if bank.is_swift else "waits for a worker that can take it"
     for method, *arguments in ["absent"], ["add", "many"], ["add", None], ["add"]:
         wrong, next_call = bank.invoke(method, "unfit", *arguments), bank.invoke("add", "unfit", 1)
-        assert "waits for a worker that can take it" in bank.stall(wrong).message and next_call.status() == "running"
+        assert remedy in bank.stall(wrong).message and next_call.status() == "running"
         wrong.cancel()
         assert failure(wrong).type == "Cancelled" and result(next_call)
     assert failure(bank.invoke("absent", "unfit", timeout=1)).type == "TimedOut"

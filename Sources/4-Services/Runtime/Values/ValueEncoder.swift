@@ -78,7 +78,8 @@ package struct ValueEncoder: Sendable {
             guard case EncodingError.invalidValue(_, let context) = error else {
                 throw UnstorableValue(describe(error), mayQuoteValues: true)
             }
-            let path = (["\(Value.self)"] + context.codingPath.map(\.stringValue)).joined(separator: ".")
+            let keys = context.codingPath.map { key in key.intValue.map { "[\($0)]" } ?? ".\(key.stringValue)" }
+            let path = "\(Value.self)" + keys.joined()
             throw UnstorableValue("\(path): \(context.debugDescription)", mayQuoteValues: true)
         }
         do { return (payload, try JSON.decode(Value.self, payload)) } catch { throw UnstorableValue(unreadable: error) }

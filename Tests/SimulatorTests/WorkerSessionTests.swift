@@ -392,7 +392,7 @@ final class WorkerSessionTests: ClusterWithWorkers {
 final class WorkerPageTests: ClusterWithWorkers {
     override var limits: Limits {
         var limits = Limits()
-        limits.log.segmentByteCount = 8 << 20
+        limits.log.segmentByteCount = 16 << 20
         return limits
     }
 

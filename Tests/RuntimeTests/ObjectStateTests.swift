@@ -1,5 +1,7 @@
 import Foundation
 import RaftoralBase
+import RaftoralCoreMessages
+import RaftoralModel
 import XCTest
 
 @testable import RaftoralRuntime
@@ -94,6 +96,20 @@ final class ObjectStateTests: XCTestCase {
         XCTAssertEqual(try stored(#"{"cents":5}"#, as: Retiring.self), #"{"balance":0}"#)
         XCTAssertEqual(try stored(#"{"cents":5}"#, as: Migrating.self), #"{"balance":5}"#)
         XCTAssertEqual(try stored(#"{"a":1,"b":2}"#, as: [String: Int].self) { $0["a"] = nil }, #"{"b":2}"#)
+    }
+
+    func testTheIDAndTheHeaderOfACallHaveLimits() throws {
+        let object = ObjectID(className: "C", key: "k")
+        func request(idByteCount: Int) throws -> CallRequest {
+            let id = String(repeating: "x", count: idByteCount - object.workflowID(ofCall: "").utf8.count)
+            return try CallRequest(object, "m", on: "q", version: 0, [], id: id, StartOptions())
+        }
+        XCTAssertEqual(try request(idByteCount: 1_000).chosenID?.utf8.count, 1_000)
+        XCTAssertThrowsError(try request(idByteCount: 1_001))
+        var call = Command.Delegation(run: RunID(group: 1, index: 1), header: Array(repeating: 0, count: 64 << 10))
+        try WorkflowLimits().checkValues(of: call)
+        call.header.append(0)
+        XCTAssertThrowsError(try WorkflowLimits().checkValues(of: call))
     }
 
     func testADigestFollowsTheGivenValuesAndTheSalt() throws {

@@ -19,6 +19,19 @@ struct Speaker: Workflow {
     }
 }
 
+/// Its first step fails until the file `speak` exists. The second one runs all the same.
+struct Duet: Workflow {
+    func run(_: Void, _ context: Context<Self>) async throws {
+        async let first: Void = context.step("first") {
+            context.emit("a")
+            if !FileManager.default.fileExists(atPath: "speak") { throw WorkflowFailure("it is hoarse") }
+        }
+        _ = try await context.next(WorkflowSignal<String?>("join"))
+        try await context.step("second") { context.emit("b") }
+        try await first
+    }
+}
+
 /// Passes a text through a step, and through the function `echo` of another SDK. Then it appends a signal.
 struct Relay: Workflow {
     struct Input: Codable {

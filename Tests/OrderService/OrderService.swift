@@ -45,6 +45,7 @@ struct OrderService {
         workflows.register(Shipment(world: world))
         workflows.register(Count())
         workflows.register(Speaker())
+        workflows.register(Duet())
         workflows.register(Relay())
         workflows.register(Weigher())
         workflows.register(Weigher.Maker())

@@ -39,6 +39,19 @@ private final class MemoryStore: PayloadStore {
     }
 }
 
+/// Its uploads wait for the gate.
+private struct SlowStore: PayloadStore {
+    let gate = Gate()
+    let begun = Notes<String>()
+
+    func put(_ name: String, _ data: [UInt8]) async throws {
+        begun.add(name)
+        try await gate.pass()
+    }
+
+    func get(_ name: String, byteCountMax: Int) -> [UInt8]? { nil }
+}
+
 private let large = String(repeating: "secret", count: 25_000)
 
 /// Each station adds a letter.
@@ -194,6 +207,35 @@ final class LargeValueTests: XCTestCase {
                 expect(try await run.result(), is: 200_000)
                 expect(holder.bodies.all, is: [200_000, 5])
             }
+        }
+    }
+
+    func testSixteenTransfersRunAtATime() async throws {
+        let (store, holder) = (SlowStore(), Holder())
+        try await Host.worker.with(holder, store: store) { cluster, _ in
+            var runs: [StartedWorkflow<Holder>] = []
+            for _ in 0..<20 { runs.append(try await cluster.start(Holder.self, 140_000)) }
+            try await eventually { holder.bodies.all.count == 20 && store.begun.all.count >= 16 }
+            // The loop has had time for the others when this run has ended.
+            let small = try await cluster.start(Holder.self, 1)
+            try await small.send(Listener.word, "")
+            expect([try await small.result(), store.begun.all.count], is: [1, 16])
+            store.gate.open()
+            for run in runs {
+                try await run.send(Listener.word, "")
+                expect(try await run.result(), is: 140_000)
+            }
+        }
+    }
+
+    func testAClientRepeatsItsTransfer() async throws {
+        let store = MemoryStore()
+        store.isDown = true
+        try await withTestCluster(Appender(), store: store) { cluster, _ in
+            async let run = cluster.start(Appender.self, large)
+            try await eventually { store.refusals.all.count >= 2 }
+            store.isDown = false
+            expect(try await run.result() == large + "c", is: true)
         }
     }
 

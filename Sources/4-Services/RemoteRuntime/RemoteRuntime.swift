@@ -58,8 +58,7 @@ package final class RemoteRuntime {
     package var heldRunCount: Int { sessions.reduce(0) { $0 + ($1.registration?.runCount ?? 0) } }
 
     /// - Parameter completion: hears once that all shards know the worker, or why it has ended instead. At the timeout, one is enough.
-    ///   A stop is no error.
-    ///   Without it, the worker tries for ever, whatever the cluster answers.
+    ///   A stop is no error. Without it, the worker tries for ever, whatever the cluster answers.
     package func start(_ completion: ((WorkerError?) -> Void)? = nil) {
         guard case .new = phase else { return completion?(nil) ?? () }
         phase = .running

@@ -141,3 +141,12 @@ def test_only_the_trapping_run_stalls_and_the_ledger_is_right(processes, service
     running = shop.ask("ListWorkflows", pb.ListWorkflowsRequest(status=pb.RUNNING)).workflows
     assert {run.workflow_id: bool(run.stalled) for run in running} == dict.fromkeys(faults.poisons, True)
     assert len([code for code in fleet.exit_codes if code not in (0, -signal.SIGKILL)]) == TRAP_COUNT * len(faults.poisons)
+
+
+def test_a_worker_names_the_run_that_has_trapped(processes, services):
+    nodes = processes.cluster(1)
+    services.started.append(worker := Program(["env", "SWIFT_BACKTRACE=enable=no", services.program, "--worker", nodes[0].address], services.directory))
+    wait_for("the worker serves", lambda: "takes runs" in worker.err.text)
+    Shop(nodes, None).ask("StartWorkflow", pb.StartWorkflowRequest(workflow_id="bad", workflow_type="Mistake", input=json_payload('"step"')))
+    worker.wait()
+    assert 'of workflow "bad", of the type "Mistake", ends this process: the body of a step has trapped' in worker.err.text

@@ -18,9 +18,7 @@ package final class CodeHosts {
         self.group = group
         self.machine = machine
         self.registry = registry
-        let workflows = (registry.types + WorkflowRegistry.builtInTypes).filter { !$0.hasNUL }.flatMap { type in
-            registry.versions(of: type).map { RegisteredCode(type: type, version: $0) }
-        }
+        let workflows = registry.codes.map { RegisteredCode(type: $0.type, version: $0.version) }
         announcement = .init(owner: group.node.id, workflows: workflows)
     }
 

@@ -65,3 +65,15 @@ func useMetrics() {
     backend.destroyRecorder(backend.makeRecorder(label: "d", dimensions: [], aggregate: true))
     backend.destroyTimer(backend.makeTimer(label: "e", dimensions: []))
 }
+
+func useWorkers(_ configuration: WorkerConfiguration, _ logger: Logger) async throws {
+    let services: [any Service] = [
+        try WorkflowWorker(configuration) { Talk() },
+        try WorkflowWorker(configuration, logger: .init(label: "a")) { Talk() },
+        try WorkflowWorker(configuration, registry: .init()),
+        try WorkflowWorker(configuration, registry: .init(), security: nil, logger: logger),
+    ]
+    try await ServiceGroup(services: services, logger: logger).run()
+    try await withWorker(configuration, workflows: Talk()) { _ in }
+    try await withWorker(configuration, workflows: Talk(), logger: logger) { _ in }
+}

@@ -6,6 +6,7 @@ input traps. The ledger stays right, and only the trapping run stalls.
 
 import collections
 import concurrent.futures
+import logging
 import random
 import signal
 import threading
@@ -61,8 +62,9 @@ class Fleet:
     def close(self):
         self.is_over.set()
         self.manager.join()
+        # pytest shows this after a failure.
         for worker in self.services.started:
-            print(worker.err.text[-2000:])
+            logging.warning(worker.err.text[-2000:])
 
 
 class Faults:

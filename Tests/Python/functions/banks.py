@@ -3,6 +3,7 @@
 import contextlib
 
 import pytest
+import raftoral
 import raftoral_pb2 as pb
 import raftoral_pb2_grpc as rpc
 
@@ -51,7 +52,13 @@ class Bank(Site):
             flags = ["--address", f"127.0.0.1:{free_port()}", "--peers", self.address, "--non-voter"]
         host = self.launch([self.processes.program.with_name("order-service"), *flags, "--objects"], given)
         wait_for("the host serves", lambda: "takes runs" in host.err.text or "serves at" in host.out.text or not host.is_running)
+        if "--non-voter" in flags:
+            wait_for("the node has announced its code", self.takes_starts)
         return host
+
+    def takes_starts(self):
+        with contextlib.suppress(raftoral.CallError):
+            return self.start("script", [])
 
     def function(self, name):
         """All Swift code has one queue, so its names tell the banks apart."""

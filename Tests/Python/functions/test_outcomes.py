@@ -12,7 +12,7 @@ from functions.sites import failure, needs_raftoral
 from support.nodes import wait_for
 
 pytestmark = needs_raftoral
-bank, banks = fixtures.bank, fixtures.banks
+bank, banks, language = fixtures.bank, fixtures.banks, fixtures.language
 FAIL, LOOK, CHARGE = ["fail"], ["look"], ["step", "charge"]
 
 
@@ -23,7 +23,7 @@ def status(processes, address):
 
 def test_only_failures_that_leave_something_in_effect_are_listed(bank):
     def listed():
-        groups = [group for group in status(bank.processes, bank.address)[1]["failures"] if group["workflowType"] == "script"]
+        groups = [group for group in status(bank.processes, bank.address)[1]["failures"] if group["workflowType"] == script]
         return sum(group["count"] for group in groups)
 
     def outcome_count():
@@ -33,6 +33,7 @@ def test_only_failures_that_leave_something_in_effect_are_listed(bank):
         failure(run := bank.start("script", [*orders, FAIL]))
         return run
 
+    script = bank.function("script").name
     former_count, former_listed = outcome_count(), listed()
     fail(LOOK, ["read", "a"], call("a", LOOK), ["child", [LOOK]], ["map", [[LOOK], [LOOK]]])
     undone = fail(["lend", "b", [FAIL]])
@@ -40,11 +41,13 @@ def test_only_failures_that_leave_something_in_effect_are_listed(bank):
     bank.script(["try", call("c", CHARGE, FAIL)], ["try", ["map", [[CHARGE, FAIL]]]])
     left = {
         "effect": fail(LOOK, CHARGE),
-        "script": fail(["child", [CHARGE]]),
+        script: fail(["child", [CHARGE]]),
         '("d").do (2 times)': fail(call("d", add(1)), call("d", add(1))),
         '("e").do': fail(["lend", "e", [call("e", add(5)), FAIL]]),
     }
-    wait_for("the verdicts", lambda: outcome_count() == former_count + 5 and listed() == former_listed + len(left))
+    # A small map of Swift has no batch.
+    count = former_count + (4 if bank.is_swift else 5)
+    wait_for("the verdicts", lambda: outcome_count() == count and listed() == former_listed + len(left))
     code, text, _ = bank.processes.run("status", "--address", bank.address)
     assert code == 1 and "raftoral workflow list" in text
     assert "Nothing is left in effect" in bank.command("workflow", "describe", undone.id)

@@ -13,6 +13,7 @@ final class PlayedWorker {
     private(set) var deltas: [RunDelta] = []
     private(set) var recalled: [RunID] = []
     private(set) var answerByteCountMax = 0
+    private(set) var trial: UInt64 = 0
     private(set) var leaseCount = 0
     /// What has ended its stream.
     private(set) var failure: GRPCStatus?
@@ -114,6 +115,7 @@ final class PlayedWorker {
         deltas += answer.deltas
         for delta in answer.deltas { if let head = delta.head { epochs[delta.run] = head.epoch } }
         for outcome in answer.outcomes { outcomes[outcome.number] = outcome }
+        if answer.sequence > 0 { trial = answer.trial }
         recalled += answer.recalledRunIDs
     }
 }

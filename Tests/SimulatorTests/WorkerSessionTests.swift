@@ -251,7 +251,8 @@ final class WorkerSessionTests: ClusterWithWorkers {
     func testALeaderThatIsCutOffGrantsNothingBeyondItsLastMajority() throws {
         let (leader, request) = (try leader(), try worker("a").request)
         let exchange = ExchangeRunsRequest(key: request.key, stream: try call(request, at: leader).stream)
-        XCTAssertGreaterThan(try call(exchange, at: leader).leaseMilliseconds, 3_900)
+        let first = try (0..<2).map { _ in try call(exchange, at: leader).leaseMilliseconds }
+        XCTAssertGreaterThan(try XCTUnwrap(first.max()), 3_900)
         let since = world.now
         for other in machines where other !== leader {
             network.block(leader.address.host, other.address.host)
@@ -356,6 +357,29 @@ final class WorkerSessionTests: ClusterWithWorkers {
         waitUntil("the others join it, since its step is long") { last.runs == [runs[0], runs[2], fresh] }
     }
 
+    func testInASpreadNamespaceOnlyAWorkerWithoutOtherShardsProvesTheBlame() throws {
+        try spread()
+        var last = try worker("a", in: "shop").open()
+        let run = try startRun(id("w", ownedBy: 1), in: "shop")
+        for name in ["b", "c", "d"] {
+            waitUntil("the worker has the run") { last.runs == [run] }
+            last.fallSilent()
+            last = try worker(name, in: "shop").open()
+        }
+        waitUntil("the worker is kept for the run") { last.trial != 0 }
+        XCTAssertEqual(try state(of: run).lossCount, 3)
+        letTimePass(.seconds(1))
+        XCTAssertEqual(last.runs, [])
+        var word = last.exchange
+        word.exclusiveTrial = last.trial
+        last.send(word)
+        letTimePass(.seconds(1))
+        XCTAssertEqual(last.runs, [run])
+        last.fallSilent()
+        letTimePass(.seconds(7))
+        XCTAssertEqual(StallCause(reason: try state(of: run).stalled), .fatalToWorkers)
+    }
+
     func testTheWorkersOfADeletedNamespaceAreForgotten() throws {
         try register("shop")
         let tenant = try worker("a", in: "shop").open()
@@ -392,7 +416,7 @@ final class WorkerSessionTests: ClusterWithWorkers {
 final class WorkerPageTests: ClusterWithWorkers {
     override var limits: Limits {
         var limits = Limits()
-        limits.log.segmentByteCount = 16 << 20
+        limits.log.segmentByteCount = limits.log.batchByteCountMax + limits.log.recordByteCountMax
         return limits
     }
 

@@ -27,6 +27,12 @@ final class Registration {
     var outbox = Outbox()
     /// Hears that there may be something to send, or to release.
     var onChange: () -> Void = {}
+    /// Not 0: the shard wants to execute suspects alone on this worker.
+    private(set) var trial: UInt64 = 0
+    /// The trial of another shard has the worker, so no run stays here.
+    var isYielding = false {
+        didSet { if isYielding, !oldValue { for id in runs.ids { _ = leaving.insert(id) } } }
+    }
     private let context: WorkerContext
     private let runs = HeldRuns()
     private var stays: [RunID: Stay] = [:]
@@ -136,6 +142,7 @@ final class Registration {
 
     /// - Parameter answer: the next one of the stream.
     func take(_ answer: ExchangeRunsResponse) throws(RunMirror.Mismatch) {
+        trial = answer.trial
         for id in answer.goneRunIDs {
             outbox.confirmRelease(of: id)
             drop(id)
@@ -160,8 +167,9 @@ final class Registration {
         if outbox.unconfirmed[run.id]?.epoch == run.epoch { return runs.remove(run.id) }
         outbox.confirmRelease(of: run.id)
         leaving.remove(run.id)
-        stays[run.id] = Stay(changedAt: now, isUnexecuted: run.isPaused || context.isStopping)
-        if context.isStopping { release(run.id, isParked: false) } else { runtime.adopt(mirror) }
+        let isRefused = context.isStopping || isYielding
+        stays[run.id] = Stay(changedAt: now, isUnexecuted: run.isPaused || isRefused)
+        if isRefused { release(run.id, isParked: false) } else { runtime.adopt(mirror) }
     }
 
     /// From now on no attempt begins, and each run is released as soon as it can be.

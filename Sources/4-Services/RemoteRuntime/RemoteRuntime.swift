@@ -41,6 +41,8 @@ package final class RemoteRuntime {
     private let context: WorkerContext
     /// In the order of their shards.
     private var sessions: [WorkerSession] = []
+    /// The session whose suspects have this worker to themselves.
+    private weak var sessionOnTrial: WorkerSession?
     private var phase = Phase.new
     private var declarer: Declarer?
     private var lastFailure = GRPCStatus(.deadlineExceeded, "no node has answered")
@@ -147,7 +149,9 @@ package final class RemoteRuntime {
             case .failed(let status):
                 lastFailure = status
                 if let error = WorkerError(lasting: status, namespace: context.namespace) { didStart(error) }
-            case .turned: closeIfEmpty()
+            case .turned:
+                shareAmongTrials()
+                closeIfEmpty()
             }
         }
     }
@@ -162,6 +166,17 @@ package final class RemoteRuntime {
             sessions.insert(makeSession(shard: next), at: sessions.count { $0.shard < next })
         }
         publishPresence()
+    }
+
+    /// Any run can end the process, so a suspect is alone only if no other shard has a run here. The first shard that asks is served.
+    private func shareAmongTrials() {
+        let asking = sessions.filter { $0.registration.map { $0.trial != 0 && $0.lease.isValid } == true }
+        let chosen = asking.first { $0 === sessionOnTrial } ?? asking.first
+        sessionOnTrial = chosen
+        let isAlone = heldRunCount == chosen?.registration?.runCount
+        for session in sessions {
+            session.share(isYielding: chosen != nil && session !== chosen, isExclusive: session === chosen && isAlone)
+        }
     }
 
     private func publishPresence() {

@@ -24,7 +24,7 @@ final class WorkerSession {
         /// Answers that have overtaken an earlier one, by their sequence.
         var early: [UInt64: (answer: ExchangeRunsResponse, sentAt: Nanoseconds)] = [:]
         /// What the last request has said of the worker.
-        var told = (isStopping: false, slotlessRunCount: 0)
+        var told = (isStopping: false, slotlessRunCount: 0, isYielding: false, exclusiveTrial: UInt64(0))
 
         init(id: UInt64) { self.id = id }
     }
@@ -48,6 +48,7 @@ final class WorkerSession {
     private var failureCount = 0
     /// The registration whose runs were not what the cluster has. It has to end, so that they execute again only in a new epoch.
     private var discardedOwner: NodeID?
+    private var exclusiveTrial: UInt64 = 0
     private var isEnded = false
 
     init(shard: UInt64, _ context: WorkerContext, report: @escaping (WorkerSession, Event) -> Void) {
@@ -61,6 +62,15 @@ final class WorkerSession {
     func beginStop() {
         registration?.beginStop()
         turn?.request()
+    }
+
+    /// Says what the trials of all shards mean for this one.
+    func share(isYielding: Bool, isExclusive: Bool) {
+        guard let registration else { return }
+        let trial = isExclusive ? registration.trial : 0
+        if registration.isYielding != isYielding || exclusiveTrial != trial { turn?.request() }
+        registration.isYielding = isYielding
+        exclusiveTrial = trial
     }
 
     /// Ends every execution, and makes no further call.
@@ -131,7 +141,9 @@ final class WorkerSession {
         guard let registration else { return }
         registration.releaseWhatIsDue()
         while let stream, stream.callCount + stream.early.count < Self.pendingCallCount {
-            let state = (context.isStopping, registration.runtime.slotlessRunCount)
+            let state = (
+                context.isStopping, registration.runtime.slotlessRunCount, registration.isYielding, exclusiveTrial
+            )
             guard stream.callCount == 0 || registration.outbox.hasNews || stream.told != state else { break }
             stream.told = state
             exchange(in: stream, registration)
@@ -142,7 +154,8 @@ final class WorkerSession {
     private func exchange(in stream: Stream, _ registration: Registration) {
         var request = ExchangeRunsRequest(
             namespace: context.namespace, key: context.key(of: shard), stream: stream.id,
-            isStopping: stream.told.isStopping, slotlessRunCount: UInt32(clamping: stream.told.slotlessRunCount))
+            isStopping: stream.told.isStopping, slotlessRunCount: UInt32(clamping: stream.told.slotlessRunCount),
+            exclusiveTrial: stream.told.exclusiveTrial, isYielding: stream.told.isYielding)
         registration.outbox.fill(&request)
         stream.callCount += 1
         let sentAt = context.clock.continuousNow

@@ -862,7 +862,7 @@ const ProtobufCMessageDescriptor raftoral__open_session_response__descriptor =
   (ProtobufCMessageInit) raftoral__open_session_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__exchange_runs_request__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__exchange_runs_request__field_descriptors[10] =
 {
   {
     "namespace",
@@ -960,10 +960,36 @@ static const ProtobufCFieldDescriptor raftoral__exchange_runs_request__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "exclusive_trial",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExchangeRunsRequest, exclusive_trial),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_yielding",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExchangeRunsRequest, is_yielding),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__exchange_runs_request__field_indices_by_name[] = {
   3,   /* field[3] = commands */
+  8,   /* field[8] = exclusive_trial */
   6,   /* field[6] = is_stopping */
+  9,   /* field[9] = is_yielding */
   1,   /* field[1] = key */
   0,   /* field[0] = namespace */
   4,   /* field[4] = releases */
@@ -974,7 +1000,7 @@ static const unsigned raftoral__exchange_runs_request__field_indices_by_name[] =
 static const ProtobufCIntRange raftoral__exchange_runs_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__exchange_runs_request__descriptor =
 {
@@ -984,7 +1010,7 @@ const ProtobufCMessageDescriptor raftoral__exchange_runs_request__descriptor =
   "Raftoral__ExchangeRunsRequest",
   "raftoral",
   sizeof(Raftoral__ExchangeRunsRequest),
-  8,
+  10,
   raftoral__exchange_runs_request__field_descriptors,
   raftoral__exchange_runs_request__field_indices_by_name,
   1,  raftoral__exchange_runs_request__number_ranges,
@@ -1248,7 +1274,7 @@ const ProtobufCMessageDescriptor raftoral__trouble_report__descriptor =
   (ProtobufCMessageInit) raftoral__trouble_report__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__exchange_runs_response__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__exchange_runs_response__field_descriptors[7] =
 {
   {
     "sequence",
@@ -1322,6 +1348,18 @@ static const ProtobufCFieldDescriptor raftoral__exchange_runs_response__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "trial",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExchangeRunsResponse, trial),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__exchange_runs_response__field_indices_by_name[] = {
   3,   /* field[3] = deltas */
@@ -1330,11 +1368,12 @@ static const unsigned raftoral__exchange_runs_response__field_indices_by_name[] 
   4,   /* field[4] = outcomes */
   5,   /* field[5] = recalled_run_ids */
   0,   /* field[0] = sequence */
+  6,   /* field[6] = trial */
 };
 static const ProtobufCIntRange raftoral__exchange_runs_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__exchange_runs_response__descriptor =
 {
@@ -1344,7 +1383,7 @@ const ProtobufCMessageDescriptor raftoral__exchange_runs_response__descriptor =
   "Raftoral__ExchangeRunsResponse",
   "raftoral",
   sizeof(Raftoral__ExchangeRunsResponse),
-  6,
+  7,
   raftoral__exchange_runs_response__field_descriptors,
   raftoral__exchange_runs_response__field_indices_by_name,
   1,  raftoral__exchange_runs_response__number_ranges,

@@ -226,8 +226,13 @@ public struct ExchangeRunsRequest: WireMessage {
     public var isStopping: Bool
     /// The runs that do not count toward `run_count_max`, because their steps wait for other runs. It gets at most 65,536 in all.
     public var slotlessRunCount: UInt32
+    /// Not 0: the worker has no runs of other shards, and begins none while this `trial` and its lease last. In a spread namespace, only
+    /// a loss after this word stalls a run.
+    public var exclusiveTrial: UInt64
+    /// The trial of another shard has the worker, so it releases its runs of this one, and wants no more.
+    public var isYielding: Bool
 
-    public init(namespace: String = "", key: SessionKey, stream: UInt64 = 0, commands: [NumberedCommand] = [], releases: [RunRelease] = [], troubles: [TroubleReport] = [], isStopping: Bool = false, slotlessRunCount: UInt32 = 0) {
+    public init(namespace: String = "", key: SessionKey, stream: UInt64 = 0, commands: [NumberedCommand] = [], releases: [RunRelease] = [], troubles: [TroubleReport] = [], isStopping: Bool = false, slotlessRunCount: UInt32 = 0, exclusiveTrial: UInt64 = 0, isYielding: Bool = false) {
         self.namespace = namespace
         self.key = key
         self.stream = stream
@@ -236,6 +241,8 @@ public struct ExchangeRunsRequest: WireMessage {
         self.troubles = troubles
         self.isStopping = isStopping
         self.slotlessRunCount = slotlessRunCount
+        self.exclusiveTrial = exclusiveTrial
+        self.isYielding = isYielding
     }
 }
 
@@ -261,11 +268,15 @@ extension ExchangeRunsRequest: ProtobufMessage {
             releases: try FieldReader.list(raw.pointee.n_releases, raw.pointee.releases) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ExchangeRunsRequest.releases") },
             troubles: try FieldReader.list(raw.pointee.n_troubles, raw.pointee.troubles) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ExchangeRunsRequest.troubles") },
             isStopping: raw.pointee.is_stopping != 0,
-            slotlessRunCount: raw.pointee.slotless_run_count)
+            slotlessRunCount: raw.pointee.slotless_run_count,
+            exclusiveTrial: raw.pointee.exclusive_trial,
+            isYielding: raw.pointee.is_yielding != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isYielding { writer.varint(10, self.isYielding ? 1 : 0) }
+        if self.exclusiveTrial != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.exclusiveTrial)) }
         if self.slotlessRunCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.slotlessRunCount)) }
         if self.isStopping { writer.varint(7, self.isStopping ? 1 : 0) }
         for element in self.troubles.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
@@ -440,14 +451,17 @@ public struct ExchangeRunsResponse: WireMessage {
     /// The worker begins no further attempt of these runs, and releases each when its open steps are recorded. A run that is suspected
     /// of ending its workers then has the worker to itself. A new stream recalls them again if it has to.
     public var recalledRunIDs: [RunID]
+    /// In each answer with a `sequence`. Not 0: the shard keeps the worker for such runs, and numbers that.
+    public var trial: UInt64
 
-    public init(sequence: UInt64 = 0, leaseMilliseconds: UInt32 = 0, goneRunIDs: [RunID] = [], deltas: [RunDelta] = [], outcomes: [ProposalOutcome] = [], recalledRunIDs: [RunID] = []) {
+    public init(sequence: UInt64 = 0, leaseMilliseconds: UInt32 = 0, goneRunIDs: [RunID] = [], deltas: [RunDelta] = [], outcomes: [ProposalOutcome] = [], recalledRunIDs: [RunID] = [], trial: UInt64 = 0) {
         self.sequence = sequence
         self.leaseMilliseconds = leaseMilliseconds
         self.goneRunIDs = goneRunIDs
         self.deltas = deltas
         self.outcomes = outcomes
         self.recalledRunIDs = recalledRunIDs
+        self.trial = trial
     }
 }
 
@@ -471,11 +485,13 @@ extension ExchangeRunsResponse: ProtobufMessage {
             goneRunIDs: try FieldReader.list(raw.pointee.n_gone_run_ids, raw.pointee.gone_run_ids) { (element) throws(DecodingFailure) in try FieldReader.run(element, "raftoral.ExchangeRunsResponse.gone_run_ids") },
             deltas: try FieldReader.list(raw.pointee.n_deltas, raw.pointee.deltas) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ExchangeRunsResponse.deltas") },
             outcomes: try FieldReader.list(raw.pointee.n_outcomes, raw.pointee.outcomes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ExchangeRunsResponse.outcomes") },
-            recalledRunIDs: try FieldReader.list(raw.pointee.n_recalled_run_ids, raw.pointee.recalled_run_ids) { (element) throws(DecodingFailure) in try FieldReader.run(element, "raftoral.ExchangeRunsResponse.recalled_run_ids") })
+            recalledRunIDs: try FieldReader.list(raw.pointee.n_recalled_run_ids, raw.pointee.recalled_run_ids) { (element) throws(DecodingFailure) in try FieldReader.run(element, "raftoral.ExchangeRunsResponse.recalled_run_ids") },
+            trial: raw.pointee.trial)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.trial != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.trial)) }
         for element in self.recalledRunIDs.reversed() { writer.run(6, element) }
         for element in self.outcomes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
         for element in self.deltas.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }

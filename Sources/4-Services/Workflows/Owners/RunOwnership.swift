@@ -60,11 +60,16 @@ final class RunOwnership {
             // Without it, the run is only executed once more after a restart.
             group.propose(.park(run: id.index, eventCount: run.history.count)) { _ in }
         }
-        runtime.onTrouble = { run, position, reported in
+        runtime.onTrouble = { [weak runtime] run, position, reported in
+            let isForWorkers =
+                runtime?.unregistered.contains(run.id) == true
+                && machine.engine.run(run.id.index).map {
+                    !machine.engine.workers.codes(in: $0.state.namespace).isEmpty
+                } == true
             let trouble = reported.map {
                 Trouble(
                     count: Int32(clamping: $0.failureCount), isTimeout: $0.isOverdue, failureType: $0.errorType,
-                    message: $0.message, step: $0.step
+                    message: $0.message + (isForWorkers ? ", and no worker of its namespace has it" : ""), step: $0.step
                 ).bounded
             }
             let report = ExecutionCommand.ReportTrouble(

@@ -155,6 +155,11 @@ struct OwnerService {
         }
         let beginsToStop = request.isStopping && !session.isStopping
         if beginsToStop { session.isStopping = true }
+        session.isYielding = request.isYielding
+        // An older request may come later.
+        if request.exclusiveTrial == session.assignment.trial?.number {
+            session.exclusiveTrial = request.exclusiveTrial
+        }
         session.slotlessRunCount = Int(request.slotlessRunCount)
         if beginsToStop || workflows.node.clock.now >= session.listedAt + .seconds(1) { list(session) }
         for command in request.commands { propose(command, of: session, request.stream) }

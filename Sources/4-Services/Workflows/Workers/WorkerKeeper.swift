@@ -243,7 +243,8 @@ final class WorkerKeeper: EffectJob {
         let runs =
             session.flatMap { $0.isLoaded ? Array($0.held.keys.prefix(2)) : nil }
             ?? engine.functions(ownedBy: worker.owner, limit: 2).map(\.index)
-        leases[worker.owner] = .lapsed(lastRun: runs.count == 1 ? runs[0] : 0)
+        let isExclusive = session?.isExclusive ?? (engine.namespaces[held: worker.namespace]?.range.isWhole == true)
+        leases[worker.owner] = .lapsed(lastRun: runs.count == 1 && isExclusive ? runs[0] : 0)
         lostCount += 1
         session.map(end)
         node.log(

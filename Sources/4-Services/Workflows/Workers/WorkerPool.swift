@@ -13,7 +13,7 @@ struct Assignment {
     /// Since when runs that have lost one worker wait for this one.
     fileprivate var waitingSince: Nanoseconds?
     /// Since when the worker is kept for runs that have to be alone, and for how long each may have it.
-    fileprivate var trial: (since: Nanoseconds, period: Nanoseconds)?
+    fileprivate(set) var trial: (number: UInt64, since: Nanoseconds, period: Nanoseconds)?
 }
 
 /// The sessions of one namespace. It gives them the runs of its queues: the oldest first, each to the worker that has the fewest.
@@ -107,7 +107,7 @@ final class WorkerPool {
     /// How many further runs of the queue the worker may get now.
     private func room(of session: WorkerSession, for queue: NodeID) -> Int {
         let state = session.assignment
-        guard session.isPolling, !session.isStopping, session.worker.has(queue.queuedCode),
+        guard session.isPolling, !session.isStopping, !session.isYielding, session.worker.has(queue.queuedCode),
             queue.isOfTrials == (state.trial != nil), session.heldByteCount + state.byteCount < session.byteCountMax
         else { return 0 }
         let countMax = min(session.runCountMax + session.slotlessRunCount, WorkerSession.heldRunCountMax)
@@ -115,6 +115,7 @@ final class WorkerPool {
         let suspectCount = session.suspects.count + state.suspectCount
         if let trial = state.trial {
             let count = doubled(1, since: trial.since, every: queue.trialPeriod)
+            if count == 1, !session.isExclusive { return 0 }
             room = min(room, count - (count == 1 ? session.load : suspectCount))
         } else if queue.queuedLossCount > 0 {
             let period = Nanoseconds.milliseconds(Self.suspectPeriodMilliseconds)
@@ -143,8 +144,11 @@ final class WorkerPool {
             let able = sessions.filter { $0.streamNumber != nil && !$0.isStopping && $0.worker.has(queue.queuedCode) }
             let kept = able.first { $0.assignment.trial != nil }
             guard let session = kept ?? able.filter(\.isPolling).min(by: { $0.load < $1.load }) else { continue }
-            let trial = session.assignment.trial ?? (now, 0)
-            session.assignment.trial = (trial.since, max(trial.period, queue.trialPeriod))
+            let trial = session.assignment.trial ?? (group.node.random.next() | 1, now, 0)
+            // The time of another shard's trial does not count.
+            session.assignment.trial = (
+                trial.number, session.isYielding ? now : trial.since, max(trial.period, queue.trialPeriod)
+            )
             // A run on trial that neither advances nor ends its worker must not stay beside the next one.
             session.recall { !$0.isOnTrial || now >= $0.since + queue.trialPeriod / 2 }
         }

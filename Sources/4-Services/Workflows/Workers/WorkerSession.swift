@@ -40,6 +40,8 @@ final class WorkerSession {
         var poll: (call: any ServiceCall, arrival: Nanoseconds)?
         /// When the lease ends that the worker has heard of, at the latest.
         var leaseEnd: Nanoseconds = 0
+        /// That the worker has heard of. Nil: it may still follow one of a former stream.
+        var trial: UInt64?
     }
 
     let worker: RegisteredWorker
@@ -62,6 +64,9 @@ final class WorkerSession {
     var byteCountMax = 0
     var slotlessRunCount = 0
     var isStopping = false
+    var isYielding = false
+    /// The last trial for which the worker has given up the runs of other shards.
+    var exclusiveTrial: UInt64 = 0
     /// Of its commands, releases and reports.
     var proposalCount = 0
     /// Runs that it owns and does not hold, and that are to return to their queues.
@@ -81,6 +86,12 @@ final class WorkerSession {
     var openCommandCount: Int { proposalCount + (stream?.outcomes.count ?? 0) }
     /// A worker that has died, or is frozen, soon has no call here.
     var isPolling: Bool { stream?.poll?.call.isCancelled == false }
+
+    /// No other shard has a run in the worker's process.
+    var isExclusive: Bool {
+        assignment.trial?.number == exclusiveTrial
+            || machine.engine.namespaces[held: worker.namespace]?.range.isWhole == true
+    }
 
     private var clock: any Clock { group.node.clock }
     private var lease: Nanoseconds { .milliseconds(UInt64(worker.leaseMilliseconds)) }
@@ -224,8 +235,11 @@ final class WorkerSession {
             response.recalledRunIDs = open.recalled.filter { held[$0.index]?.isRecalled == true }
             open.recalled = []
         }
-        return response.goneRunIDs.count + response.outcomes.count + response.deltas.count
-            + response.recalledRunIDs.count > 0
+        response.trial = assignment.trial?.number ?? 0
+        defer { open.trial = response.trial }
+        return open.trial != response.trial
+            || response.goneRunIDs.count + response.outcomes.count + response.deltas.count
+                + response.recalledRunIDs.count > 0
     }
 
     private func takeDeltas(from open: inout Stream, budget whole: Int) -> [RunDelta] {

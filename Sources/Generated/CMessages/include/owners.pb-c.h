@@ -162,10 +162,19 @@ struct  Raftoral__ExchangeRunsRequest
    * The runs that do not count toward `run_count_max`, because their steps wait for other runs. It gets at most 65,536 in all.
    */
   uint32_t slotless_run_count;
+  /*
+   * Not 0: the worker has no runs of other shards, and begins none while this `trial` and its lease last. In a spread namespace, only
+   * a loss after this word stalls a run.
+   */
+  uint64_t exclusive_trial;
+  /*
+   * the trial of another shard has the worker, so it releases its runs of this one, and wants no more
+   */
+  protobuf_c_boolean is_yielding;
 };
 #define RAFTORAL__EXCHANGE_RUNS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__exchange_runs_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0 }
+    , (char *)protobuf_c_empty_string, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, 0 }
 
 
 /*
@@ -260,10 +269,14 @@ struct  Raftoral__ExchangeRunsResponse
    */
   size_t n_recalled_run_ids;
   char **recalled_run_ids;
+  /*
+   * in each answer with a `sequence`. Not 0: the shard keeps the worker for such runs, and numbers that
+   */
+  uint64_t trial;
 };
 #define RAFTORAL__EXCHANGE_RUNS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__exchange_runs_response__descriptor) \
-    , 0, 0, 0,NULL, 0,NULL, 0,NULL, 0,NULL }
+    , 0, 0, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0 }
 
 
 struct  Raftoral__CloseSessionRequest

@@ -81,10 +81,11 @@ final class WorkerStartTests: LoopTestCase {
         let (certificates, folder) = (try TLSTests.folder.get(), try temporaryDirectory(self))
         let files = [
             "worker": "worker-secret-of-the-test", "reader": "reader-secret-of-the-test", "unknown": "nobody's",
-            "cluster": "cluster-secret-of-the-test",
+            "cluster": "cluster-secret-of-the-test", "bare": "bare-secret-of-the-test",
             "access": """
             token worker sha256:caf255a635b6b76535b30e004e65b8a68aa8afeedcc4b203e3a0d29d693b3444 worker:default operator:default
             token reader sha256:c6c7243b9fa038092c4325151916a9fc79895abcf8680d2b1d38f42a3ce4e3d3 reader
+            token bare sha256:b35879f7c00d15d968c1397394889a8547e99815c2a65dbe360c8caad6d07d75 worker:default
             """,
         ]
         for (name, text) in files { try text.write(toFile: "\(folder)/\(name)", atomically: false, encoding: .utf8) }
@@ -106,6 +107,17 @@ final class WorkerStartTests: LoopTestCase {
                 let text = await Self.outcome(configuration, security: security)
                 Self.expect(text, has: "the role 'worker' in the namespace 'default'")
             }
+            security.token = folder + "/bare"
+            var declaring = WorkflowRegistry()
+            declaring.app = "shop"
+            declaring.register(Self.double)
+            declaring.declare(StepQueue("mail", limit: 1))
+            do {
+                try await WorkflowWorker(configuration, registry: declaring, security: security, log: .silent).serve {
+                    _ in
+                    XCTFail("it runs without its limit")
+                }
+            } catch { Self.expect("\(error)", has: "give it the role 'application'") }
             security.token = folder + "/worker"
             let result = await Self.outcome(configuration, security: security)
             XCTAssertEqual(result, "42")

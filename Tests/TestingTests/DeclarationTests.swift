@@ -86,6 +86,22 @@ private struct Broadcast: Workflow {
     }
 }
 
+private struct Booking: Workflow {
+    static let stepQueues = [hourly]
+    let notes: Notes<String>
+
+    func run(_: Void, _ context: Context<Self>) async throws {
+        try await context.saga { saga in
+            try await saga.step("book", retry: .none, queue: hourly) { _ in
+                notes.add("book")
+            } undo: { _, _ in
+                notes.add("undo")
+            }
+            try await context.sleep(for: .seconds(86_400))
+        }
+    }
+}
+
 private struct Daily: Workflow {
     static let schedule = WorkflowSchedule.every(.seconds(86_400))
     static let runKey = WorkflowKey<Void> { "office" }
@@ -215,6 +231,20 @@ final class DeclarationTests: XCTestCase {
             _ = try await cluster.send(Temporal.UnpauseWorkflowExecutionRequest(workflowID: "paused"), kind: .write)
             try await time.advance(by: .seconds(3_600))
             expect(notes.all.last, is: "paused 1")
+        }
+    }
+
+    func testACompensationWaitsInTheQueueOfItsStep_alsoInACancelledRun() async throws {
+        let notes = Notes<String>()
+        try await withTestCluster(Booking(notes: notes)) { cluster, time in
+            let run = try await cluster.start(Booking.self)
+            try await time.advance(by: .seconds(1))
+            try await run.cancel()
+            try await time.advance(by: .seconds(3_000))
+            expect(notes.all, is: ["book"])
+            try await time.advance(by: .seconds(3_000))
+            expect(notes.all, is: ["book", "undo"])
+            await expectFailure("cancelled") { try await run.result() }
         }
     }
 

@@ -4,14 +4,15 @@ import XCTest
 
 final class RemoteOwnerTests: XCTestCase {
     /// Twelve errands, which take about 4 s, and then these steps.
-    private func counts(nodes: Int = 1, workers: Int = 2, _ steps: String, line: UInt = #line) throws -> [OwnerEvent:
+    private func counts(nodes: Int = 1, shards: Int = 1, workers: Int = 2, _ steps: String, line: UInt = #line) throws
+        -> [OwnerEvent:
         Int]
     {
         let errands = (101...112).map { "\($0) 0 startErrand 1 slowSteps singleAttempt flakyStep\n" }.joined()
         var options = SimulationOptions(seed: 1)
         options.profile = .calm
         options.plan = try Plan(
-            "nodes \(nodes) shards 1 archive false\n0 0 useOwners \(workers) bareNodes\n" + errands + steps)
+            "nodes \(nodes) shards \(shards) archive false\n0 0 useOwners \(workers) bareNodes\n" + errands + steps)
         let outcome = simulate(options)
         XCTAssertNil(outcome.violation, line: line)
         XCTAssertGreaterThanOrEqual(outcome.statistics.workflowsEnded, 12, line: line)
@@ -45,8 +46,8 @@ final class RemoteOwnerTests: XCTestCase {
     }
 
     func testOnlyThePoisonousRunStalls() throws {
-        for (workers, trap) in [(1, "trapInStep"), (3, "trapInCode")] {
-            let counts = try counts(workers: workers, "1 300 startPoison 1 \(trap)")
+        for (shards, workers, trap) in [(1, 1, "trapInStep"), (1, 3, "trapInCode"), (2, 1, "trapInStep")] {
+            let counts = try counts(shards: shards, workers: workers, "1 300 startPoison 1 \(trap)")
             XCTAssertEqual(counts[.trapped], 3)
             XCTAssertEqual(counts[.poisonousRuns], 1)
             XCTAssertNil(counts[.unluckyRuns])

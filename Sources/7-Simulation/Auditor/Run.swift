@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralTemporalMessages
 
 /// The history of a run, as a client has read it.
@@ -92,6 +93,17 @@ package struct Run {
             default: break
             }
         }
+        if isOfSwift, ObjectID.text(ofCall: workflowID) != nil, start.originalExecutionRunID != runID {
+            findOriginByTime()
+        }
+    }
+
+    /// No event says where the reset of a Swift run begins, but its id has the time. The event that this finds may be a later one.
+    private mutating func findOriginByTime() {
+        guard let time = Int64(runID.filter { $0 != "-" }.prefix(12), radix: 16),
+            let event = events.first(where: { $0.time > time }) ?? events.last
+        else { return }
+        origin = Origin(baseRunID: "", reason: "", eventID: event.eventID, time: time)
     }
 
     package var name: String { "run \(runID) of \(workflowID)" }

@@ -25,6 +25,8 @@ public final class SimulatedLoop: @unchecked Sendable {
     var suspendedTime: Nanoseconds = 0
     /// The time of the world that `now` and the timers have missed in `suspend`.
     fileprivate var missedTime: Nanoseconds = 0
+    /// The end of the last suspend. A machine that crashes before it still reads its clock.
+    private var wakingTime: Nanoseconds = 0
     /// From an event to the turn that handles it.
     var turnLatency: ClosedRange<UInt64> = 1_000...20_000
     /// How many of a thousand turns follow at once on what asks for them, instead.
@@ -136,6 +138,7 @@ public final class SimulatedLoop: @unchecked Sendable {
     func suspend(for duration: Nanoseconds, isNoticed: Bool) {
         pause()
         missedTime += duration
+        wakingTime = world.now + duration
         if isNoticed {
             suspendedTime += duration
             wallOffsetMilliseconds += Int64(duration / 1_000_000)
@@ -197,7 +200,7 @@ public final class SimulatedLoop: @unchecked Sendable {
 
     var localTime: Nanoseconds {
         // Rounded down to the nanosecond: it must never move back.
-        let awake = world.now - min(world.now, missedTime)
+        let awake = max(world.now, wakingTime) - missedTime
         let product = Int64(awake) * driftPartsPerMillion
         let drift = (product - (product < 0 ? 999_999 : 0)) / 1_000_000
         return awake &+ UInt64(bitPattern: drift)

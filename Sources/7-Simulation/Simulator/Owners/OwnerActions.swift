@@ -19,7 +19,10 @@ extension Action {
             "startPoison", .owners, rarely: .init(counts: 0...1, percents: 0...70),
             [.word(["1", "2"]), .word(Errand.Chore.poisonous.map(\.rawValue))]
         ) { await $0.errands?.start($1) },
-        client("hinderErrand", .owners, weight: 1, [.word(["byCancellation", "byTermination", "byPause"])]) {
+        client(
+            "hinderErrand", .owners, rarely: .init(counts: 0...6),
+            [.word(["byCancellation", "byTermination", "byPause"])]
+        ) {
             await $0.errands?.hinder($1)
         },
         cluster("deployOwners", .owners, rarely: .init(counts: 0...2), [.word(["2", "2", "1"])]) { exam, step in

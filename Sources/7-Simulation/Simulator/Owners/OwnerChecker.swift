@@ -14,7 +14,7 @@ final class OwnerChecker {
     static let recordRule = "a worker never executes a recorded step"
     static let singleRule = "a single attempt never runs twice"
     static let blameRule = "only a run that has ended its workers stalls"
-    static let poisonRule = "a poisonous run ends at most three workers, and reaches no node after two"
+    static let poisonRule = "a poisonous run ends at most three workers in a row, and reaches no node after two"
 
     /// Within this time after a fault, the cluster has dealt with the loss of a worker.
     static let lossTime = Nanoseconds.seconds(12)
@@ -24,6 +24,8 @@ final class OwnerChecker {
         /// The highest one that any node has applied.
         var epoch: Epoch = 0
         var lastWorker: NodeID?
+        /// Its owners, for the report.
+        var story = ""
         var recordedPositions: Set<UInt32> = []
         /// The epoch of the last attempt, by position.
         var attemptEpochs: [UInt32: Epoch] = [:]
@@ -40,6 +42,8 @@ final class OwnerChecker {
     private var runs: [StepKeys: RunNotes] = [:]
     /// By the UUIDs of the runs.
     private var trapCounts: [String: Int] = [:]
+    /// These have ended the last worker that has got them.
+    private var trappedRuns: Set<String> = []
     private var poisonousRuns: Set<String> = []
 
     init(_ fleet: RemoteOwners) { self.fleet = fleet }
@@ -63,6 +67,8 @@ final class OwnerChecker {
         runs.values.compactMap(\.resumption).sorted { $0.runID < $1.runID }
     }
 
+    var openRuns: [String] { runs.values.filter(\.isActive).map(\.story).sorted() }
+
     // MARK: - The log
 
     /// To be called when an entry is applied for the first time.
@@ -78,6 +84,15 @@ final class OwnerChecker {
         let keys = StepKeys(run)
         var notes = runs.removeValue(forKey: keys) ?? RunNotes()
         defer { runs[keys] = notes }
+        if run.epoch != notes.epoch {
+            if notes.story.isEmpty { notes.story = "\(run.workflowID), run \(run.id)" }
+            notes.story += "; \(fleet.cluster.world.now / 1_000_000) ms \(run.owner.ownerTitle)"
+            // A run that leaves a worker without having ended it may begin its count anew.
+            if !trappedRuns.contains(run.uuid) {
+                trapCounts[run.uuid] = nil
+            }
+            if run.owner.isWorker { trappedRuns.remove(run.uuid) }
+        }
         notes.epoch = run.epoch
         notes.isActive = run.status == .running && run.stalled.isEmpty
         if run.owner.isWorker { notes.lastWorker = run.owner }
@@ -134,7 +149,10 @@ final class OwnerChecker {
         poisonousRuns.insert(runUUID)
         guard worker?.life?.isUnaware != true, worker?.life?.hasTrapped != true else { return }
         let count = trapCounts[runUUID, default: 0]
-        if worker != nil { trapCounts[runUUID] = count + 1 }
+        if worker != nil {
+            trapCounts[runUUID] = count + 1
+            trappedRuns.insert(runUUID)
+        }
         guard count >= Self.trapCountMax - (worker == nil ? 1 : 0) else { return }
         fail(Self.poisonRule, "run \(runUUID) has ended \(count) workers, and reaches \(worker?.host ?? "a node")")
     }

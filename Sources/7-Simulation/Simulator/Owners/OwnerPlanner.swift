@@ -6,6 +6,8 @@ struct OwnerPlanner {
 
     /// With `owners` alone, a plan lasts about so long. So many leases end in it.
     private static let planMilliseconds: UInt64 = 30_000
+    /// It keeps about so many steps of its casts.
+    private static let swiftStepCount = 50
     private static let stepCounts: ClosedRange<Int> = 50...90
 
     init(seed: UInt64) { random = SimulatedWorld(seed: seed).random("plan of owners") }
@@ -27,13 +29,22 @@ struct OwnerPlanner {
         var plan = Planner.plan(seed: seed, features: drawOtherFeatures(hasGroups: shards), shards: shards)
         let end = max(1, plan.steps.last?.milliseconds ?? 0)
         var swiftIDs: Set<String> = []
-        plan.steps = plan.steps.compactMap { step in
+        let swiftSteps = plan.steps.filter { step in
             if step.words[0] == "startSwift" { swiftIDs.insert(step[0]) }
-            let isKept =
-                step.action.map { $0.feature.isOfCluster || $0.feature == .objects } == true
-                || swiftIDs.contains(step[0]) && step.words[0] != "start"
-            let time = step.milliseconds * Self.planMilliseconds / end
-            return isKept ? Plan.Step(number: step.number, milliseconds: time, words: step.words) : nil
+            return swiftIDs.contains(step[0]) && !["start", "signalWithStart"].contains(step.words[0])
+        }
+        let sharePerMille = 1_000 * Self.swiftStepCount / max(1, swiftSteps.count)
+        let kept = Set(swiftSteps.filter { _ in random.chance(perMille: sharePerMille) }.map(\.number))
+        plan.steps = plan.steps.compactMap { step in
+            guard let feature = step.action?.feature,
+                feature.isOfCluster || feature == .objects || kept.contains(step.number)
+            else { return nil }
+            var words = step.words
+            if words[0] == "split", random.chance(perMille: 600) {
+                words[2] = Examination.SplitCourse.toTheEnd.rawValue
+            }
+            return Plan.Step(
+                number: step.number, milliseconds: step.milliseconds * Self.planMilliseconds / end, words: words)
         }
         addSteps(to: &plan, until: Self.planMilliseconds)
         return plan

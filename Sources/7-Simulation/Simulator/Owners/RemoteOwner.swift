@@ -85,7 +85,7 @@ final class RemoteOwner {
 
     /// - Parameter duration: how long the process is away, or the trouble lasts.
     func suffer(_ trouble: Trouble, for duration: Nanoseconds) {
-        guard let life, life.loop.phase == .running else { return }
+        guard let life, life.loop.phase == .running, trouble != .stopped || !life.isStopping else { return }
         log.record("is \(trouble) for \(duration / 1_000_000) ms")
         world.trace(duration, "trouble of an owner")
         if trouble != .stopped { life.isHurt = true }
@@ -129,7 +129,6 @@ final class RemoteOwner {
     }
 
     private func stop(_ life: Life, restartsAfter delay: Nanoseconds) {
-        guard !life.isStopping else { return }
         life.isStopping = true
         life.loop.deliver { [unowned self] in
             life.runtime.stop { [unowned self] in

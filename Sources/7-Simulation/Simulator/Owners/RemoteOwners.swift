@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralMessages
+import RaftoralModel
 import RaftoralRemoteRuntime
 import RaftoralRuntime
 import RaftoralTemporalMessages
@@ -16,6 +17,9 @@ final class RemoteOwners {
     private(set) lazy var checker = OwnerChecker(self)
     private let setup: OwnerSetup
     private var random: SeededRandom
+    /// The groups that splits have made before the first worker, and at all. A restore may undo them.
+    private var earlierSplits: [GroupID] = []
+    private var servedSplits: Set<GroupID> = []
 
     private static let clusterName = HostPort(host: "cluster", port: 7000)
 
@@ -30,6 +34,7 @@ final class RemoteOwners {
             current?.trap()
         }
         cluster.effects.onQueuedAttempt = { [unowned self] in checker.limits.note($0, isOpen: $1) }
+        earlierSplits = splitGroups
         watchCluster()
         resumeLater()
     }
@@ -53,9 +58,11 @@ final class RemoteOwners {
         if cluster.options.plan?.has(["drill"]) != true {
             limits.workflow.executingRunCountMax = random.pick([2, 8, 1_000]) ?? 1
         }
+        var options = WorkerOptions()
+        options.identity = "\(machine.host)-\(machine.lives.count + 1)"
         return RemoteRuntime(
             peers: [Self.clusterName], namespace: machine.namespace, registry: registry, environment: environment,
-            logger: machine.log.logger, limits: limits)
+            logger: machine.log.logger, limits: limits, options: options)
     }
 
     /// Starts the workers of a namespace, and lets time pass until the cluster knows their code.
@@ -116,6 +123,7 @@ final class RemoteOwners {
     private func resumeLater() {
         cluster.world.schedule(after: .seconds(2)) { [self] in
             guard !isOver else { return }
+            servedSplits.formUnion(splitGroups)
             for request in checker.resumptions {
                 guard let address = random.pick(cluster.addresses) else { break }
                 cluster.operators.call(
@@ -125,13 +133,24 @@ final class RemoteOwners {
         }
     }
 
+    private var splitGroups: [GroupID] {
+        cluster.groups?.membership.groups.filter { $0.isSplit && $0.hasServed }.map(\.groupID) ?? []
+    }
+
     func count(into statistics: inout SimulationStatistics) {
         statistics.ownerCounts = counts
-        statistics.ownerCounts[.splits] = statistics.splits - max(0, (cluster.groups?.profile.firstShardCount ?? 1) - 1)
+        statistics.ownerCounts[.splits] = servedSplits.union(splitGroups).subtracting(earlierSplits).count
         statistics.ownerCounts[.restores] = statistics.restores
     }
 
-    var tails: [(host: String, lines: [String])] { machines.map { ("\($0.host) in \($0.namespace)", $0.log.tail) } }
+    var tails: [(host: String, lines: [String])] {
+        machines.map { machine in
+            let state = machine.life.map {
+                "is \($0.runtime.ownerIDs.map(\.ownerTitle)), with \($0.runtime.heldRunCount) runs"
+            }
+            return ("\(machine.host) in \(machine.namespace)", machine.log.tail + [state ?? "is down"])
+        } + [("the open Swift runs", checker.openRuns)]
+    }
 
     func end() {
         isOver = true

@@ -25,9 +25,11 @@ final class LimitChecker {
         var raised: [Subject] = []
         for run in changed where run.isRunning || run.state.closedIndex == index {
             let request = run.request
+            // A Swift run with a delay asks for its slot only after that.
+            let isWaiting = run.waitsForLimit || run.awaitsParent || run.function?.isDue == false
             // The workloads with limits keep the activities of a run in its own queue.
             let counts: [(Subject, Int)] = [
-                (.runs(type: request.workflowType.name), run.waitsForLimit || run.awaitsParent ? 0 : 1),
+                (.runs(type: request.workflowType.name), isWaiting ? 0 : 1),
                 (.activities(queue: request.taskQueue.name), run.activities.open.count(where: \.isStarted)),
                 (.quota(namespace: run.namespaceName), 1),
             ]

@@ -373,7 +373,8 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
         // A wait may have begun under an earlier owner.
         let isWait =
             record.kind == .timer || record.kind.isMessage || record.kind == .activity || record.kind == .child
-        if !isWait, record.epoch != run.epoch {
+        // A reset copies records with their epochs.
+        if !isWait, record.index > id.index, record.epoch != run.epoch {
             fail(
                 "only the owner records",
                 "run \(id), position \(position): recorded under epoch \(record.epoch) in epoch \(run.epoch)")

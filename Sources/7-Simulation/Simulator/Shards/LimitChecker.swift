@@ -25,7 +25,7 @@ final class LimitChecker {
         var raised: [Subject] = []
         for run in changed where run.isRunning || run.state.closedIndex == index {
             let request = run.request
-            // A Swift run with a delay asks for its slot only after that.
+            // A Swift run asks for no slot during its delay, or while it is paused.
             let isWaiting = run.waitsForLimit || run.awaitsParent || run.function?.isDue == false
             // The workloads with limits keep the activities of a run in its own queue.
             let counts: [(Subject, Int)] = [

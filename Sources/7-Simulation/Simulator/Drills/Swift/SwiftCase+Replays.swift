@@ -32,8 +32,12 @@ extension SwiftCase {
                 .init(key: "copy", kind: "side_effect", value: json(7), attempt: 1, id: "5"),
                 .init(key: "go", kind: "signal", attempt: 1, isPending: true),
             ]
+            // The run of a worker begins in a queue.
+            let epoch: Epoch = run.client.cluster.owners == nil ? 1 : 2
             for (place, record) in zip(records.indices, found.checkpoints) {
-                (records[place].position, records[place].epoch, records[place].marks) = (UInt32(place), 1, record.marks)
+                (records[place].position, records[place].epoch, records[place].marks) = (
+                    UInt32(place), epoch, record.marks
+                )
                 records[place].idempotencyKey = run.keys[record.key] ?? ""
                 records[place].logIndex = max(record.logIndex, summary.runID.index)
                 records[place].recordedMilliseconds = max(record.recordedMilliseconds, summary.startedMilliseconds)

@@ -10,24 +10,24 @@ struct Speaker: Workflow {
         try await context.step("speak", id: "Ada") {
             context.emit("a")
             context.emit("b")
-            for _ in 0..<6_000 where !FileManager.default.fileExists(atPath: "speak") {
-                try await context.pause(for: .milliseconds(50))
-            }
+            try await context.pause(untilThereIs: "speak")
             context.emit("z")
         }
         _ = try await context.next(WorkflowSignal<String?>("end"))
     }
 }
 
-/// Its first step fails until the file `speak` exists. The second one runs all the same.
+/// Its first step fails until the file `speak` exists. Beside it, the second one waits for the file `join`.
 struct Duet: Workflow {
     func run(_: Void, _ context: Context<Self>) async throws {
         async let first: Void = context.step("first") {
             context.emit("a")
             if !FileManager.default.fileExists(atPath: "speak") { throw WorkflowFailure("it is hoarse") }
         }
-        _ = try await context.next(WorkflowSignal<String?>("join"))
-        try await context.step("second") { context.emit("b") }
+        try await context.step("second") {
+            try await context.pause(untilThereIs: "join")
+            context.emit("b")
+        }
         try await first
     }
 }
@@ -57,6 +57,14 @@ struct Weigher: Workflow {
     func run(_ size: Int, _ context: Context<Self>) async throws -> Int {
         try await context.child(Maker.self, String(repeating: "x", count: size), id: "\(context.workflowID)/maker").utf8
             .count
+    }
+}
+
+extension WorkflowContext {
+    fileprivate func pause(untilThereIs file: String) async throws {
+        for _ in 0..<6_000 where !FileManager.default.fileExists(atPath: file) {
+            try await pause(for: .milliseconds(50))
+        }
     }
 }
 

@@ -89,10 +89,10 @@ def test_a_repair_restarts_the_failed_step_and_truncates_the_stream_of_a_kept_on
         serving(swift("--worker", address))
         run = start_swift(site, "Duet")
         wait_for("it has failed", lambda: any(one.marker_name == "step/first" for one in site.events(run, "marker_recorded")))
-        run.signal("join")
+        (services.directory / "join").touch()
         assert words(rows(run.stream())) == ["a", "b"]
         (services.directory / "speak").touch()
-        site.command("workflow", "repair", run.id, "--yes")
+        site.command("workflow", "repair", run.id, "--step", "first", "--yes")
         chunks = printed(swift("--stream", run.id, "--peers", address))
         assert [words(one for one in chunks if one[1] == step) for step in ("first", "second")] == [["a", "restart", "a"], ["truncated"]]
 

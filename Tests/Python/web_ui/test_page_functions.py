@@ -193,3 +193,17 @@ def test_a_job_on_all_of_a_folded_list_takes_no_folded_run(browser, processes):
         tab.shows("This acts on 2 running workflows", within=tab.dialog)
         tab.confirm()
         tab.shows("2 of 2 done")
+
+
+def test_a_swift_step_shows_its_stream(browser, processes, services):
+    node = processes.node("--bootstrap", "--in-memory").wait_until_running()
+    services.started.append(worker := Program([services.program, "--worker", node.address], services.directory))
+    wait_for("the Swift worker serves", lambda: "takes runs" in worker.err.text)
+    (services.directory / "speak").touch()
+    (run := Player(node.channel, "speech")).start(workflow_type={"name": "Speaker"}, task_queue={"name": "raftoral/functions"})
+    run.history(having="marker_recorded")
+    with Tab(browser, node) as tab:
+        tab.open("run", id=run.name)
+        tab.shows("speak [Ada]")
+        open_all_steps(tab)
+        tab.shows("Stream", "abz")

@@ -1,6 +1,6 @@
 // The events of a run. They have the whole values, which a codec server can decode, whereas the node's timeline shortens them.
 import { calledObject } from "./object-ids.js";
-import { causes, payloadValue, withoutTicket } from "./payloads.js";
+import { causes, payloadText, payloadValue, withoutTicket } from "./payloads.js";
 import { isBatch } from "./titles.js";
 
 const END = /_TYPE_WORKFLOW_EXECUTION_(COMPLETED|CONTINUED_AS_NEW|FAILED|TIMED_OUT|CANCELED|TERMINATED)$/;
@@ -71,7 +71,7 @@ export class History {
      */
     this.starts = new Map();
     /**
-     * By the ids of their activities.
+     * By the ids of their activities. Those of Swift steps go by their names, and by their key numbers, too.
      * @type {Map<string | undefined, Stream>}
      */
     this.streams = new Map();
@@ -111,9 +111,22 @@ export class History {
    */
   addToStream(batch) {
     const [label, content] = batch?.payloads ?? [];
-    const { step = "", began, attempt, sequence } = payloadValue(label) ?? {};
+    const { step = "", began, attempt, sequence, swift } = payloadValue(label) ?? {};
     const current = `${began} ${attempt}`;
     if (this.streams.get(step)?.attempt !== current) this.streams.set(step, { attempt: current, batches: new Map() });
-    this.streams.get(step)?.batches.set(sequence, content);
+    const stream = this.streams.get(step);
+    stream?.batches.set(sequence, content);
+    if (stream && typeof swift === "string") this.streams.set(`#${swift.split("-")[0]}`, stream);
+  }
+
+  /**
+   * Swift steps may share a name. The record of one that has ended has its key number, which JavaScript's numbers would round.
+   * @param {Step} step
+   */
+  streamOf({ id, kind, name, stepId, activityId }) {
+    const place = attributesOf(this.event(id)).details?.place?.payloads?.[0];
+    if (place) return this.streams.get(`#${/(\d+)\]\}$/.exec(payloadText(place))?.[1]}`);
+    if (kind === "step" && !id) return this.streams.get(stepId ? `${name}/${stepId}` : name);
+    return activityId ? this.streams.get(activityId) : undefined;
   }
 }

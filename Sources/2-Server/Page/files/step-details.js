@@ -12,7 +12,8 @@ import { href, runHref } from "./visit.js";
 export const isImported = (principal) => principal?.type?.startsWith("imported:");
 
 /** @param {Step} step @param {import("./history.js").History} history @param {PendingActivity} [pending] @returns {StepValues} */
-export function valuesOf({ id: eventId, endEventId, kind, activityId, workflowId, runUuid }, history, pending) {
+export function valuesOf(step, history, pending) {
+  const { id: eventId, endEventId, kind, workflowId, runUuid } = step;
   const [first, last, start] = [history.event(eventId), history.event(endEventId), history.starts.get(eventId)];
   const a = attributesOf(first);
   // Others have the name of a worker.
@@ -26,7 +27,7 @@ export function valuesOf({ id: eventId, endEventId, kind, activityId, workflowId
     failure: failureOf(last ?? (kind === "stall" ? first : undefined)),
     lastFailure: pending?.lastFailure ?? attributesOf(start).lastFailure,
     summary: kind === "start" || kind === "map" || kind === "wait" ? "" : metadataText(first?.userMetadata?.summary),
-    stream: activityId ? history.streams.get(activityId) : undefined,
+    stream: history.streamOf(step),
     worker: pending?.lastWorkerIdentity ?? (kind === "stall" ? a : attributesOf(start)).identity,
     sender: isRequested ? a.identity : (a.request ?? a.acceptedRequest)?.meta?.identity,
     principal: isRequested ? first?.principal : undefined,

@@ -31,7 +31,7 @@ extension WorkerError {
             self.init(lasting: status, namespace: namespace)
             return
         }
-        let advice = "give it the role 'application', which it needs to declare its limits, rates and schedules"
+        let advice = "give it the role 'application' too, which it needs to declare its limits, rates and schedules"
         self = .refused(GRPCStatus(status.code, "\(status.message): \(advice)"))
     }
 }

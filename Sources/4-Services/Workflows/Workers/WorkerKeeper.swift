@@ -125,9 +125,11 @@ final class WorkerKeeper: EffectJob {
 
     /// A new worker may have the code that the others lack, so the runs that have stalled with them are tried again.
     func didRegister(in namespace: Namespace.Number) {
-        for session in pool(of: namespace)?.sessions ?? [] where session.isLoaded {
+        guard let pool = pool(of: namespace) else { return }
+        for session in pool.sessions where session.isLoaded {
             session.retriedRuns = engine.functions(ownedBy: session.id).filter { session.held[$0.index] == nil }
         }
+        pool.retriedRuns = Set(pool.sessions.flatMap(\.retriedRuns))
     }
 
     private func pool(of namespace: Namespace.Number) -> WorkerPool? { pools.first { $0.namespace == namespace }?.pool }

@@ -39,6 +39,8 @@ final class WorkerPool {
     var sessions: [WorkerSession] = []
     /// A queue or a session has changed since `assign`.
     var isDue = true
+    /// Runs that have stalled with other workers, and are meant for the newest one.
+    var retriedRuns: Set<RunID> = []
     private var inFlight: Set<RunID> = []
     private var isFetching = false
 
@@ -76,9 +78,13 @@ final class WorkerPool {
             isDue = true
             return machine.engine.dropOwner(of: id, queue)
         }
-        // Among equals the newest worker comes first, because it may have the code that a stalled run needs.
-        let able = sessions.reversed().filter { room(of: $0, for: queue) > 0 }
-        guard let session = able.min(by: { $0.load < $1.load }) else { return }
+        var able = sessions[...]
+        if retriedRuns.contains(id), let newest = sessions.last, !newest.isStopping, newest.worker.has(queue.queuedCode)
+        {
+            able = [newest]
+        }
+        guard let session = able.filter({ room(of: $0, for: queue) > 0 }).min(by: { $0.load < $1.load }) else { return }
+        retriedRuns.remove(id)
         let (byteCount, suspectCount) = (run.byteCount, queue.queuedLossCount > 0 ? 1 : 0)
         inFlight.insert(id)
         session.assignment.count += 1

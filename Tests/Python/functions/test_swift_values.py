@@ -84,7 +84,7 @@ def test_all_languages_read_a_swift_stream_through_the_loss_of_a_worker_and_a_le
         assert {step for _, step, _, _ in chunks} == {"speak/Ada"}
 
 
-def test_a_repair_restarts_the_failed_step_and_truncates_the_stream_of_a_kept_one(processes, services, address, swift):
+def test_a_repair_restarts_the_failed_step_and_keeps_the_stream_of_another(processes, services, address, swift):
     with Site(processes, address, "python") as site:
         serving(swift("--worker", address))
         run = start_swift(site, "Duet")
@@ -92,9 +92,9 @@ def test_a_repair_restarts_the_failed_step_and_truncates_the_stream_of_a_kept_on
         (services.directory / "join").touch()
         assert words(rows(run.stream())) == ["a", "b"]
         (services.directory / "speak").touch()
-        site.command("workflow", "repair", run.id, "--step", "first", "--yes")
+        assert "kept: 1" in site.command("workflow", "repair", run.id, "--step", "first", "--yes")
         chunks = printed(swift("--stream", run.id, "--peers", address))
-        assert [words(one for one in chunks if one[1] == step) for step in ("first", "second")] == [["a", "restart", "a"], ["truncated"]]
+        assert [words(one for one in chunks if one[1] == step) for step in ("first", "second")] == [["a", "restart", "a"], ["b"]]
 
 
 def test_swift_reads_the_stream_of_a_function_through_a_retry_and_a_reset(processes, address, language, swift):

@@ -12,8 +12,17 @@ struct Assignment {
     fileprivate var suspectCount = 0
     /// Since when runs that have lost one worker wait for this one.
     fileprivate var waitingSince: Nanoseconds?
-    /// Since when the worker is kept for runs that have to be alone, and for how long each may have it.
-    fileprivate(set) var trial: (number: UInt64, since: Nanoseconds, period: Nanoseconds)?
+    /// The worker is kept for runs that have to be alone.
+    fileprivate(set) var trial: Trial?
+
+    struct Trial {
+        let number: UInt64
+        fileprivate let begin: Nanoseconds
+        /// When the present run, or the wait for an empty worker, began.
+        fileprivate var since: Nanoseconds
+        /// For how long that may take.
+        fileprivate var period: Nanoseconds = 0
+    }
 }
 
 /// The sessions of one namespace. It gives them the runs of its queues: the oldest first, each to the worker that has the fewest.
@@ -22,14 +31,17 @@ struct Assignment {
 /// - A worker has only a few runs that have lost one worker and not advanced since. Few runs then lose a second one.
 /// - For runs that have lost two, one worker gives all others back, and executes them one at a time.
 ///
-/// Neither may keep runs with long steps waiting for each other, so both numbers double with each period. The period of a trial
-/// doubles with each further loss, until the run is alone when it ends its worker.
+/// Neither may keep runs with long steps waiting for each other. So the first number doubles with each period, and the second one when
+/// a run needs more than its period, or all together take too long. That period doubles with each further loss, until the run is
+/// alone when it ends its worker.
 final class WorkerPool {
     /// Runs that have lost one worker, and that a worker gets at once.
     private static let suspectCount = 8
     private static let suspectPeriodMilliseconds: UInt64 = 500
     /// For so long a worker executes only one of the runs that have lost two workers.
     fileprivate static let trialMilliseconds: UInt64 = 4_000
+    /// For so long a worker executes such runs strictly one after the other, if each advances in time.
+    private static let strictTrialsMilliseconds: UInt64 = 30_000
     /// Runs on their way to one worker.
     private static let batchCount = 512
 
@@ -85,6 +97,11 @@ final class WorkerPool {
         }
         guard let session = able.filter({ room(of: $0, for: queue) > 0 }).min(by: { $0.load < $1.load }) else { return }
         retriedRuns.remove(id)
+        if let trial = session.assignment.trial, session.load == 0,
+            now < trial.begin + .milliseconds(Self.strictTrialsMilliseconds)
+        {
+            session.assignment.trial?.since = now
+        }
         let (byteCount, suspectCount) = (run.byteCount, queue.queuedLossCount > 0 ? 1 : 0)
         inFlight.insert(id)
         session.assignment.count += 1
@@ -150,11 +167,11 @@ final class WorkerPool {
             let able = sessions.filter { $0.streamNumber != nil && !$0.isStopping && $0.worker.has(queue.queuedCode) }
             let kept = able.first { $0.assignment.trial != nil }
             guard let session = kept ?? able.filter(\.isPolling).min(by: { $0.load < $1.load }) else { continue }
-            let trial = session.assignment.trial ?? (group.node.random.next() | 1, now, 0)
+            var trial = session.assignment.trial ?? .init(number: group.node.random.next() | 1, begin: now, since: now)
             // The time of another shard's trial does not count.
-            session.assignment.trial = (
-                trial.number, session.isYielding ? now : trial.since, max(trial.period, queue.trialPeriod)
-            )
+            if session.isYielding { trial = .init(number: trial.number, begin: now, since: now) }
+            trial.period = max(trial.period, queue.trialPeriod)
+            session.assignment.trial = trial
             // A run on trial that neither advances nor ends its worker must not stay beside the next one.
             session.recall { !$0.isOnTrial || now >= $0.since + queue.trialPeriod / 2 }
         }

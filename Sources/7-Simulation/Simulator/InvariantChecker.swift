@@ -371,8 +371,7 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     private func observeRecord(_ runs: any FunctionRuns, _ id: RunID, _ position: UInt32) {
         guard let run = runs.run(id), let record = run.record(at: position) else { return }
         // A wait may have begun under an earlier owner.
-        let isWait =
-            record.kind == .timer || record.kind.isMessage || record.kind == .activity || record.kind == .child
+        let isWait = ![.step, .sideEffect, .variable, .answer].contains(record.kind)
         // A reset copies records with their epochs.
         if !isWait, record.index > id.index, record.epoch != run.epoch {
             fail(

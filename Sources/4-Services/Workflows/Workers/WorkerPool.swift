@@ -159,7 +159,8 @@ final class WorkerPool {
             let isBusy = session.suspects.contains { index in
                 session.held[index].map { $0.isOnTrial && now < $0.since + trial.period } == true
             }
-            if session.isStopping || !isAwaited && !isBusy {
+            // A worker that has died in its trial has to be in it still when its lease lapses.
+            if session.isStopping || !isAwaited && !isBusy && session.isPolling {
                 session.assignment.trial = nil
             }
         }

@@ -22,8 +22,8 @@ from support.nodes import Program, json_payload, leader_and_followers, wait_for
 pytestmark = pytest.mark.long
 ORDERS = run_options.size(150, full=10_000)
 FAULTS = run_options.size(5, full=40)
-# A run is executed alone after two losses, and the third one stalls it.
-TRAP_COUNT = 3
+# The third loss stalls a run if it was alone. A slow worker gets several suspects at once, which proves nothing.
+TRAP_COUNT_MAX = 6
 
 
 class Fleet:
@@ -59,12 +59,17 @@ class Fleet:
         self.await_all()
         return code
 
+    def take_trap_count(self):
+        """Since the last call."""
+        codes = [self.exit_codes.pop() for _ in range(len(self.exit_codes))]
+        return sum(code not in (0, -signal.SIGKILL) for code in codes)
+
     def close(self):
         self.is_over.set()
         self.manager.join()
         # pytest shows this after a failure.
         for worker in self.services.started:
-            logging.warning(worker.err.text[-2000:])
+            logging.getLogger("worker").warning(worker.err.text[-2000:])
 
 
 class Faults:
@@ -121,7 +126,7 @@ def test_only_the_trapping_run_stalls_and_the_ledger_is_right(processes, service
     try:
         for number, fault in enumerate(faults.plan()):
             fleet.await_all()
-            began, release = time.monotonic(), fleet.release
+            began = time.monotonic()
             kinds |= (batch := kinds_of(range(len(kinds), ORDERS * (number + 1) // FAULTS)))
             orders = {name: pool.submit(shop.order, name, kind) for name, kind in batch.items()}
 
@@ -131,7 +136,9 @@ def test_only_the_trapping_run_stalls_and_the_ledger_is_right(processes, service
             concurrent.futures.wait(orders.values(), return_when=concurrent.futures.FIRST_COMPLETED)
             fault(finish)
             finish()
-            receipts |= dict.fromkeys(batch, frozenset([release - 1, fleet.release - 1]))
+            assert fleet.take_trap_count() in (range(1, TRAP_COUNT_MAX + 1) if fault == faults.trap else [0])
+            # A run that reaches a patch while it changes its owner keeps the old code.
+            receipts |= dict.fromkeys(batch, (0,) if fleet.release == 1 else (1,) if fault == faults.kill_the_leader else (0, 1))
             if fault in (faults.deploy, faults.kill_the_leader):
                 requests = collections.Counter(line for line in ledger.read_text().splitlines() if line.split()[1].split("/")[0] in batch)
                 assert set(requests.values()) == {1}, f"{fault.__name__} has repeated a step"
@@ -142,7 +149,6 @@ def test_only_the_trapping_run_stalls_and_the_ledger_is_right(processes, service
     audit(ledger, kinds, results, receipts.get)
     running = shop.ask("ListWorkflows", pb.ListWorkflowsRequest(status=pb.RUNNING)).workflows
     assert {run.workflow_id: bool(run.stalled) for run in running} == dict.fromkeys(faults.poisons, True)
-    assert len([code for code in fleet.exit_codes if code not in (0, -signal.SIGKILL)]) == TRAP_COUNT * len(faults.poisons)
 
 
 def test_a_worker_names_the_run_that_has_trapped(processes, services):

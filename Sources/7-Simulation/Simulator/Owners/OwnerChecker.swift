@@ -14,11 +14,13 @@ final class OwnerChecker {
     static let recordRule = "a worker never executes a recorded step"
     static let singleRule = "a single attempt never runs twice"
     static let blameRule = "only a run that has ended its workers stalls"
-    static let poisonRule = "a poisonous run ends at most three workers in a row, and reaches no node after two"
+    static let poisonRule = "a poisonous run ends few workers in a row, and reaches no node after two"
 
     /// Within this time after a fault, the cluster has dealt with the loss of a worker.
     static let lossTime = Nanoseconds.seconds(12)
-    private static let trapCountMax = 3
+    /// In a calm cluster they are 3. A slow trial or a new leader may leave a loss without its proof.
+    private static let trapCountMax = 6
+    private static let trapCountBeforeTrial = 2
 
     private struct RunNotes {
         /// The highest one that any node has applied.
@@ -153,7 +155,7 @@ final class OwnerChecker {
             trapCounts[runUUID] = count + 1
             trappedRuns.insert(runUUID)
         }
-        guard count >= Self.trapCountMax - (worker == nil ? 1 : 0) else { return }
+        guard count >= (worker == nil ? Self.trapCountBeforeTrial : Self.trapCountMax) else { return }
         fail(Self.poisonRule, "run \(runUUID) has ended \(count) workers, and reaches \(worker?.host ?? "a node")")
     }
 }

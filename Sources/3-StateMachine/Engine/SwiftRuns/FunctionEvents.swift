@@ -111,7 +111,7 @@ extension HistoryEvent {
         let time = event.eventTime?.milliseconds ?? 0
         switch event.attributes {
         case .markerRecordedEventAttributes(let marker):
-            let name = marker.markerName.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
+            let name = Self.parts(of: marker.markerName)
             guard name.count == 2, let kind = HistoryEventKind.allCases.first(where: { $0.description == name[0] }),
                 let place = marker.details["place"].flatMap(Payload.init(list:))
             else { return nil }
@@ -120,7 +120,7 @@ extension HistoryEvent {
             guard (3...5).contains(numbers.count) else { return nil }
             let failed = marker.failure.isEmpty ? nil : try? Temporal.Failure(decoding: marker.failure)
             self.init(
-                position: UInt32(clamping: numbers[0]), kind: kind, key: String(name[1]),
+                position: UInt32(clamping: numbers[0]), kind: kind, key: name[1],
                 value: marker.details["result"].flatMap(Payload.init(list:)),
                 failure: failed?.message ?? "",
                 attempt: UInt32(clamping: numbers[2]), epoch: Epoch(numbers[1]), index: index, timeMilliseconds: time,
@@ -151,11 +151,11 @@ extension HistoryEvent {
 
     /// What the function waits for. Nil when the name is not one that `eventID` gives.
     private init?(_ kind: HistoryEventKind, named id: String, _ index: LogIndex, _ milliseconds: Int64) {
-        let parts = id.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
+        let parts = Self.parts(of: id)
         let numbers = Self.numbers(in: Array((parts.first ?? "").utf8))
         guard parts.count == 2, numbers.count == 2 || numbers.count == 5 else { return nil }
         self.init(
-            position: UInt32(clamping: numbers[0]), kind: kind, key: String(parts[1]), value: nil, failure: "",
+            position: UInt32(clamping: numbers[0]), kind: kind, key: parts[1], value: nil, failure: "",
             attempt: 1, epoch: Epoch(numbers[1]), index: index, timeMilliseconds: milliseconds, fireAtMilliseconds: 0,
             isPending: true)
         guard numbers.count == 5 else { return }
@@ -190,6 +190,13 @@ extension HistoryEvent {
 
     /// Of the activity or the awaited child that has this name.
     static func traits(of eventID: String) -> CallTraits { Self(.child, named: eventID, 0, 0)?.call.traits ?? [] }
+
+    /// Before and behind the first slash. It looks at bytes, because a key's first scalar may join the slash to one character.
+    private static func parts(of name: String) -> [String] {
+        name.utf8.split(separator: UInt8(ascii: "/"), maxSplits: 1, omittingEmptySubsequences: false).map {
+            String(decoding: $0, as: UTF8.self)
+        }
+    }
 
     /// Whole numbers, whatever stands between them.
     private static func numbers(in text: [UInt8]) -> [UInt64] {

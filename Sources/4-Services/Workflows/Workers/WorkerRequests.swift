@@ -29,6 +29,24 @@ extension Command {
             nil
         }
     }
+
+    /// The engine stores these names without a look at their sizes, and limits count only a part of them.
+    /// - Returns: why a worker may not propose the command, or nil.
+    func problemWithNames(_ limits: WorkflowLimits) -> String? {
+        let names: [String]
+        switch self {
+        case .checkpoint(let checkpoint): names = [checkpoint.undoneKey]
+        case .delegation(let delegation):
+            // The engine checks the key, and the id of a child is that.
+            let id = delegation.workflowID.isExactly(delegation.key) || delegation.isSignal || delegation.isCancellation
+            names = [delegation.type, delegation.taskQueue, delegation.runKey, id ? "" : delegation.workflowID]
+        default: return nil
+        }
+        let byteCountMax = max(256, limits.identifierByteCountMax)
+        return names.first { $0.utf8.count > byteCountMax }.map {
+            "the name '\($0.shortened(to: 40))' has \($0.utf8.count) bytes; at most \(byteCountMax) are allowed: shorten it"
+        }
+    }
 }
 
 extension OpenSessionRequest {

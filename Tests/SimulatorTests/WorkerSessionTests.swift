@@ -90,6 +90,22 @@ final class WorkerRefusalTests: ClusterWithWorkers {
         ]
     }
 
+    func testOverlongNamesReachNoLog() throws {
+        let owner = try worker("a").open()
+        let run = try startRun("w")
+        waitUntil("the worker has the run") { owner.runs == [run] }
+        let (epoch, long) = (try XCTUnwrap(owner.epochs[run]), String(repeating: "x", count: 513))
+        let commands: [Command] = [
+            .checkpoint(.init(run: run, epoch: epoch, key: "k", value: .null, undoneKey: long)),
+            .delegation(.init(run: run, epoch: epoch, key: "k", workflowID: long, type: "F", taskQueue: "q")),
+            .delegation(.init(run: run, epoch: epoch, key: "k", type: long, taskQueue: "q")),
+            .delegation(.init(run: run, epoch: epoch, key: "k", type: "F", taskQueue: long)),
+        ]
+        let before = appliedIndex
+        for command in commands { XCTAssertTrue(try owner.outcome(of: command).reason.contains("has 513 bytes")) }
+        XCTAssertEqual(appliedIndex, before)
+    }
+
     func testAWorkerCannotActForTheRunsOfOthers() throws {
         try register("shop")
         let (own, neighbour) = (try worker("a").open(), try worker("b", types: ["G"]).open())
@@ -319,6 +335,21 @@ final class WorkerSessionTests: ClusterWithWorkers {
         waitUntil("the worker has the run") { next.runs == [run] }
         XCTAssertNil(try engine(of: 1).run(run.index)?.trouble.current)
         XCTAssertEqual(try state(of: run).unexecutedEpoch.rawValue + 1, try state(of: run).epoch.rawValue)
+    }
+
+    func testRunsBehindFullWorkersAreABacklog() throws {
+        let full = try worker("a")
+        full.request.runCountMax = 1
+        try full.open()
+        for id in ["w", "x", "y"] { try startRun(id) }
+        func problems(after time: Nanoseconds) throws -> [WorkflowProblem] {
+            letTimePass(time)
+            return try call(GetOverviewRequest()).problems
+        }
+        XCTAssertEqual(try problems(after: .seconds(30)).count, 0)
+        XCTAssertEqual(try problems(after: .seconds(35)).map { "\($0.reason) \($0.count)" }, ["backlog 2"])
+        try worker("b").open()
+        XCTAssertEqual(try problems(after: .seconds(5)).count, 0)
     }
 
     func testANewWorkerTriesStalledRunsAgain() throws {

@@ -17,6 +17,7 @@ package struct Wait: Sendable {
         case timedOut = 700, historyFull
         case restored = 760
         case queuedStep = 860
+        case queuedRun = 900
 
         /// Whether runs that wait for this are stuck, or become so with time.
         package var mayBeStuck: Bool {
@@ -24,7 +25,7 @@ package struct Wait: Sendable {
                 || self == .messageLimit || self == .held || self == .otherShard || self == .lost
                 || self == .stepPaused || self == .stepInDoubt || self == .stepOverdue || self == .key
                 || self == .timedOut || self == .historyFull || self == .restored || self == .stepBlocked
-                || self == .queuedStep
+                || self == .queuedStep || self == .queuedRun
         }
 
         /// Whether a worker may be busy with an attempt of such a run.
@@ -177,6 +178,10 @@ extension Execution {
             return Wait(kind: .child, queue: queue, name: child.execution.workflowID)
         }
         if let timer { return Wait(kind: .timer, queue: queue, untilMilliseconds: timer.fireMilliseconds) }
+        // The state does not tell since when a run waits that has had a worker. Queues serve such older runs first.
+        if let function = state.function, function.owner.isQueue, function.epoch == 1 {
+            return Wait(kind: .queuedRun, queue: queue, sinceMilliseconds: state.executionMilliseconds)
+        }
         return room.wait(in: queue, awaitsMessage: true)
             ?? Wait(kind: isSwiftWorkflow ? .workflowTask : .signal, queue: queue)
     }

@@ -190,7 +190,9 @@ extension WaitReason {
     init(_ kind: Wait.Kind) {
         self =
             switch kind {
-            case .queuedWorkflowTask, .queuedActivity, .admission, .queuedOperation, .otherShard, .queuedStep: .queued
+            case .queuedWorkflowTask, .queuedActivity, .admission, .queuedOperation, .otherShard, .queuedStep,
+                .queuedRun:
+                .queued
             case .workflowTaskFails: .workflowTaskFails
             case .activityFails: .activityFails
             case .workflowTask: .workflowTask
@@ -221,6 +223,7 @@ extension WaitReason {
     fileprivate init?(overdue kind: Wait.Kind) {
         switch kind {
         case .admission, .queuedStep: self = .limit
+        case .queuedRun: self = .backlog
         case .queuedOperation: self = .noHandler
         case .otherShard: self = .otherShard
         default: return nil

@@ -112,12 +112,39 @@ final class ObjectStateTests: XCTestCase {
         XCTAssertThrowsError(try WorkflowLimits().checkValues(of: call))
     }
 
-    func testADigestFollowsTheGivenValuesAndTheSalt() throws {
-        func digest<Input: Sendable>(_ input: Input, salt: String = "") throws -> String {
-            let request = try CallRequest(
-                Class<First>.Method<Input, Void>("m"), key: "k", input, id: nil, StartOptions())
-            return request.digest(of: try request.arguments(), salt: salt)
+    private func digest<Input: Sendable>(_ input: Input, salt: String = "") throws -> String {
+        let request = try CallRequest(
+            Class<First>.Method<Input, Void>("m"), key: "k", input, id: nil, StartOptions())
+        return request.digest(of: try request.arguments(), salt: salt)
+    }
+
+    func testADigestLeavesOutOnlyTheOrderOfSetsAndDictionaries() throws {
+        enum Party: String, Codable { case ada, bob }
+        struct Payout: Codable {
+            var tags = Set((1...20).shuffled())
+            var route = [1, 2]
+            var cents: [Party: Int] = [.ada: 1, .bob: 2]
+            var groups: Set<[Int]> = [[1, 2], [3]]
         }
+        enum Later {
+            struct Payout: Codable {
+                var note: String?
+                var groups: Set<[Int]>? = [[3], [1, 2]]
+                var cents: [Party: Int] = [.bob: 2, .ada: 1]
+                var route = [1, 2]
+                var tags = Set(1...20)
+            }
+        }
+        XCTAssertEqual(Set(try (1...10).map { _ in try digest(Payout()) }), [try digest(Later.Payout())])
+        let others = try [
+            Payout(), Payout(route: [2, 1]), Payout(cents: [.ada: 2, .bob: 1]), Payout(groups: [[2, 1], [3]]),
+            Payout(tags: [1, 2]),
+        ].map { try digest($0) }
+        XCTAssertEqual(Set(others).count, others.count)
+        XCTAssertNotEqual(try digest([Set([1, 2]), [3]]), try digest([Set([3]), [1, 2]]))
+    }
+
+    func testADigestFollowsTheGivenValuesAndTheSalt() throws {
         XCTAssertEqual(try digest(5), try digest((5, Int?.none)))
         XCTAssertEqual(try digest(()), try digest(RenamedOptional?.none))
         XCTAssertEqual(Set(try (1...10).map { _ in try digest(["tags": Set((1...20).shuffled())]) }).count, 1)

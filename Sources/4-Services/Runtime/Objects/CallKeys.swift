@@ -100,38 +100,56 @@ extension CallRequest {
         var bytes = Array("\(salt)\n\(method.utf8.count)\n\(method)".utf8)
         let givenCount = arguments.lastIndex { $0 != .null }.map { $0 + 1 } ?? 0
         for (value, argument) in zip(values, arguments.prefix(givenCount)) {
-            var visited: Set<ObjectIdentifier> = []
-            let isUnordered = argument.data.contains(UInt8(ascii: "[")) && Self.hasUnorderedPart(value, &visited)
-            let tree = isUnordered ? try? JSON.decode(JSONTree.self, argument) : nil
-            bytes += Digest.sha256(tree?.unorderedDigest ?? argument.data)
+            let isUnordered = argument.data.contains(UInt8(ascii: "[")) && Self.hasUnorderedPart(value)
+            bytes += isUnordered ? Self.digest(byParts: value, within: []) : Digest.sha256(argument.data)
         }
         return Data(Digest.sha256(bytes).prefix(12)).base64EncodedString()
     }
 
-    /// JSON has a `Set` as an array in the order of chance, and so it has most dictionaries whose keys are no strings.
-    private static func hasUnorderedPart(_ value: Any, _ visited: inout Set<ObjectIdentifier>) -> Bool {
-        if value is String || value is Int || value is Data || value is [String] || value is [Int] { return false }
-        let mirror = Mirror(reflecting: value)
-        switch mirror.displayStyle {
-        case .set where mirror.children.count > 1: return true
-        case .dictionary where mirror.children.count > 1 && !(value is [String: Any]): return true
-        case .class where !visited.insert(ObjectIdentifier(value as AnyObject)).inserted: return false
-        default:
-            let parts = sequence(first: mirror, next: \.superclassMirror).flatMap(\.children)
-            return parts.contains { hasUnorderedPart($0.value, &visited) }
+    /// Only the order of sets and dictionaries is left out. JSON cannot tell those from arrays, so this follows the stored properties.
+    /// - Parameter outer: the objects that contain the value, so that a cycle ends.
+    private static func digest(byParts value: Any, within outer: Set<ObjectIdentifier>) -> [UInt8] {
+        if !hasUnorderedPart(value), let json = try? JSON.encode(value, datesAsText: true) {
+            return Digest.sha256(json.data)
         }
+        let mirror = Mirror(reflecting: value)
+        let style = mirror.displayStyle
+        var outer = outer
+        if style == .class, !outer.insert(ObjectIdentifier(value as AnyObject)).inserted { return [] }
+        let parts = mirror.storedParts
+        if style == .optional, let wrapped = parts.first { return digest(byParts: wrapped.value, within: outer) }
+        if style != .class, parts.isEmpty { return Digest.sha256(Array("\(value)".utf8)) }
+        let digests = parts.compactMap { label, part -> [UInt8]? in
+            let own = Mirror(reflecting: part)
+            if label != nil, style != .enum, own.displayStyle == .optional, own.children.isEmpty { return nil }
+            return Digest.sha256(digest(byParts: part, within: outer) + (label ?? "").utf8)
+        }
+        let ordered = style == .collection ? digests : digests.ordered { $0.lexicographicallyPrecedes($1) }
+        return Digest.sha256(ordered.flatMap { $0 })
+    }
+
+    /// JSON has a `Set` as an array in the order of chance, and so it has most dictionaries whose keys are no strings.
+    private static func hasUnorderedPart(_ value: Any) -> Bool {
+        var visited: Set<ObjectIdentifier> = []
+        func search(_ value: Any) -> Bool {
+            if value is String || value is Int || value is Data || value is [String] || value is [Int] { return false }
+            let mirror = Mirror(reflecting: value)
+            switch mirror.displayStyle {
+            case .set where mirror.children.count > 1: return true
+            case .dictionary where mirror.children.count > 1 && !(value is [String: Any]): return true
+            case .class where !visited.insert(ObjectIdentifier(value as AnyObject)).inserted: return false
+            default: return mirror.storedParts.contains { search($0.value) }
+            }
+        }
+        return search(value)
     }
 }
 
-extension JSONTree {
-    /// The same for all orders of its arrays.
-    fileprivate var unorderedDigest: [UInt8] {
-        let parts: [[UInt8]] =
-            switch self {
-            case .object(let members): members.map { Digest.sha256($1.unorderedDigest + $0.utf8) }
-            case .array(let elements): elements.map(\.unorderedDigest)
-            case .scalar, .null: [(try? JSON.encode(self).data) ?? []]
-            }
-        return Digest.sha256(parts.ordered { $0.lexicographicallyPrecedes($1) }.flatMap { $0 })
+extension Mirror {
+    /// Also the inherited ones. A lazy property is no part of a value.
+    fileprivate var storedParts: [Child] {
+        sequence(first: self, next: \.superclassMirror).flatMap(\.children).filter {
+            $0.label?.hasPrefix("$__lazy_storage_$_") != true
+        }
     }
 }

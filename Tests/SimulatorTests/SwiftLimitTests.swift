@@ -232,6 +232,27 @@ final class SwiftLimitTests: ClusterOfShards {
     func testARateHoldsAlsoAfterAnOutageOfAllHosts_inNodes() throws { try checkOutage(in: .node) }
     func testARateHoldsAlsoAfterAnOutageOfAllHosts_inWorkers() throws { try checkOutage(in: .worker) }
 
+    func testStepsAndActivitiesShareARate() throws {
+        try startHost(sending(in: StepQueue("mail", rate: 1)))
+        for id in ids("b", 6) {
+            try call(
+                Temporal.StartActivityExecutionRequest(
+                    namespace: namespace, requestID: id, activityID: id, activityType: .init(name: "send"),
+                    taskQueue: .init(name: "mail"), startToCloseTimeout: .init(seconds: 3_600)))
+        }
+        try send(ids("a", 6), milliseconds: 1)
+        let polled = try (1...6).map { _ in
+            let poll = Temporal.PollActivityTaskQueueRequest(namespace: namespace, taskQueue: .init(name: "mail"))
+            XCTAssertFalse(try call(poll).taskToken.isEmpty)
+            return world.now
+        }
+        waitForSteps(6)
+        let steps = service.begun.map(\.time)
+        let times = (polled + steps).sorted()
+        XCTAssertGreaterThan(zip(times, times.dropFirst()).map { $1 - $0 }.min() ?? 0, .milliseconds(800))
+        XCTAssertLessThan(max(polled[2], steps[2]), min(polled[5], steps[5]), "they do not take turns")
+    }
+
     private func checkRetries(in kind: Kind) throws {
         self.kind = kind
         try startHost(sending(in: StepQueue("mail", limit: 1)))

@@ -42,6 +42,8 @@ public final class WorkflowRuntime {
     private var executions: [RunID: RunExecution] = [:]
     private var queue: Deque<RunID> = []
     private var queued: Set<RunID> = []
+    /// The numbers of the requests whose slots were given back without an execution, by position.
+    var givenBackSlots: [RunID: [UInt32: UInt32]] = [:]
     /// The runs whose code this node lacks.
     package private(set) var unregistered = UnregisteredRuns()
     /// The runs whose input does not fit the code of this node.
@@ -255,7 +257,7 @@ public final class WorkflowRuntime {
         declined.removeAll()
         awaitingActors.removeAll()
         parked = ChunkedSortedSet()
-        executedIndexes.removeAll()
+        (executedIndexes, givenBackSlots) = ([:], [:])
     }
 
     /// True when no run does anything until time passes, or others bring something.
@@ -295,8 +297,7 @@ public final class WorkflowRuntime {
         declined.remove(id)
         if run == nil {
             awaitingActors.remove(id)
-            interrupted[id] = nil
-            executedIndexes[id] = nil
+            (interrupted[id], executedIndexes[id], givenBackSlots[id]) = (nil, nil, nil)
         } else if parked.contains(id) {
             executedIndexes[id] = 0
         }

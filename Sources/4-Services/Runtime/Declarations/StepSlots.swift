@@ -34,6 +34,9 @@ extension RunExecution {
         var slot: StepSlot? { run.openSteps[position]?.slot }
         let earlier = series.slotNumber == 0 && slot?.queue.isExactly(queue.name) == true ? slot : nil
         if let earlier { series.resume(earlier, mayHaveUsedIt: executedIndex != nil, at: runtime.clock.now) }
+        // The cluster may not have heard yet that this slot is given back, under the next number.
+        let isGivenBack = earlier != nil && earlier?.number == runtime.givenBackSlots[id]?[position]
+        if isGivenBack { series.slotNumber &+= 1 }
         let line = slotLines[UTF8Key(queue.name)] ?? SlotLine()
         slotLines[UTF8Key(queue.name)] = line
         let waitingSince = runtime.clock.now
@@ -58,7 +61,7 @@ extension RunExecution {
                 wake(next)
             }
         }
-        if earlier == nil, !isOver(series) { try ask(for: queue, &series) }
+        if earlier == nil || isGivenBack, !isOver(series) { try ask(for: queue, &series) }
         while !isOver(series) {
             if let slot, slot.number >= series.slotNumber {
                 // An earlier execution in this epoch may have made the request of this number.
@@ -134,6 +137,7 @@ extension WorkflowRuntime {
     func giveBackSlots(of run: WorkflowRun) {
         for (position, step) in run.openSteps.ordered(by: { $0.key < $1.key }) {
             guard let slot = step.slot, slot.isGranted else { continue }
+            givenBackSlots[run.id, default: [:]][position] = slot.number
             let checkpoint = Command.Checkpoint(
                 run: run.id, epoch: run.epoch, position: position, kind: .step, key: step.name,
                 slot: StepSlot(number: slot.number &+ 1))

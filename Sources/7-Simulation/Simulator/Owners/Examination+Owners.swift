@@ -17,10 +17,12 @@ extension Examination {
         owners.checker.limits.begin()
     }
 
-    /// Some errands wait for the code of the new build.
+    /// After a rollback, some errands wait for the code of the new build.
     func auditErrands() {
         guard let errands = clients.errands else { return }
-        if let owners = cluster.owners, owners.build != Errand.newBuild { owners.deploy(Errand.newBuild) }
+        if let owners = cluster.owners, owners.build != Errand.newBuild, plan.has("deployOwners") {
+            owners.deploy(Errand.newBuild)
+        }
         perform { [cluster] in
             cluster.statistics.workflowsEnded += await ErrandSettlement(errands, cluster.effects).settle()
         }

@@ -22,14 +22,9 @@ extension InjectedBug {
         },
         ownerBug(
             "the late record of a former owner counts", "only the owner records",
-            """
-            1 0 proposals late 20000
-            2 0 startErrand 1 slowSteps slowSteps slowSteps
-            3 0 startErrand 1 slowSteps slowSteps slowSteps
-            4 0 startErrand 1 parallelSteps parallelSteps parallelSteps
-            5 600 stopOwner stopped all 50
-            6 2000 killOwner killed all 50
-            """
+            "1 0 proposals late 20000\n"
+                + (101...130).map { "\($0) 0 startErrand 1 parallelSteps threeSteps threeSteps\n" }.joined()
+                + "2 400 killOwner killed all 7000"
         ) { $0.bugs = [.ignoresEpochs] },
     ]
 

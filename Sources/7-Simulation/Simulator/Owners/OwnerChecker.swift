@@ -29,8 +29,8 @@ final class OwnerChecker {
         /// Its owners, for the report.
         var story = ""
         var recordedPositions: Set<UInt32> = []
-        /// The epoch of the last attempt, by position.
-        var attemptEpochs: [UInt32: Epoch] = [:]
+        /// By position.
+        var lastAttempts: [UInt32: RaftoralRuntime.StepAttempt] = [:]
         /// Nil unless a fault has stalled the run in its present epoch.
         var resumption: Temporal.UnpauseWorkflowExecutionRequest?
         var isStalled = false
@@ -134,11 +134,11 @@ final class OwnerChecker {
     func willAttempt(_ attempt: RaftoralRuntime.StepAttempt, isSingle: Bool, on worker: RemoteOwner?) {
         if worker != nil { fleet.count(.attempts) }
         guard let notes = runs[attempt.keys] else { return }
-        let former = notes.attemptEpochs[attempt.position]
-        runs[attempt.keys]?.attemptEpochs[attempt.position] = attempt.epoch
+        let former = notes.lastAttempts[attempt.position]
+        runs[attempt.keys]?.lastAttempts[attempt.position] = attempt
         let step = "position \(attempt.position) of run \(attempt.run), in epoch \(attempt.epoch)"
-        if let former, isSingle { fail(Self.singleRule, "\(step), has also run in epoch \(former)") }
-        if let former, former != attempt.epoch { fleet.count(.repeatedAttempts) }
+        if let former, isSingle { fail(Self.singleRule, "\(step), has also run in epoch \(former.epoch)") }
+        if let former, attempt.attempt <= former.attempt { fleet.count(.repeatedAttempts) }
         guard let worker, worker.life?.isUnaware == false else { return }
         if attempt.epoch < notes.epoch {
             fail(Self.leaseRule, "\(worker.host) begins \(step), and the log has epoch \(notes.epoch)")

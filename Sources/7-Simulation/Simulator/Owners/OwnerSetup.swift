@@ -20,7 +20,7 @@ package enum OwnerEvent: String, CaseIterable, Sendable {
     case cutOff = "cut off"
     case trapped, deployed
     case attempts
-    /// A step has begun under a second owner.
+    /// A step has begun anew, because its execution was lost.
     case repeatedAttempts = "repeated attempts"
     case poisonousRuns = "stalled poisonous runs"
     /// Faults have taken three owners from such a run.

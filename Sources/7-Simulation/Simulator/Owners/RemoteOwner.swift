@@ -106,13 +106,19 @@ final class RemoteOwner {
             if trouble == .suspendedUnawares { life.isUnaware = true }
             life.loop.suspend(
                 for: duration, isNoticed: trouble == .suspended && !fleet.cluster.options.leasesMissSuspends)
+            // Its network returns late, so at first nothing but its clock tells it that it has lost its runs.
+            cutOff(for: duration + .seconds(1), bothWays: true)
         case .cutOff, .deaf:
             fleet.count(.cutOff)
-            var directions = fleet.cluster.members.map { ($0.host, host) }
-            if trouble == .cutOff { directions += directions.map { ($1, $0) } }
-            for (from, to) in directions { network.block(from, to) }
-            world.schedule(after: duration) { [network] in for (from, to) in directions { network.unblock(from, to) } }
+            cutOff(for: duration, bothWays: trouble == .cutOff)
         }
+    }
+
+    private func cutOff(for duration: Nanoseconds, bothWays: Bool) {
+        var directions = fleet.cluster.members.map { ($0.host, host) }
+        if bothWays { directions += directions.map { ($1, $0) } }
+        for (from, to) in directions { network.block(from, to) }
+        world.schedule(after: duration) { [network] in for (from, to) in directions { network.unblock(from, to) } }
     }
 
     /// The process cannot end in the middle of its own turn, but nothing of that gets out any more.

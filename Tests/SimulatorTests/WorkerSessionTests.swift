@@ -90,7 +90,7 @@ final class WorkerRefusalTests: ClusterWithWorkers {
         ]
     }
 
-    func testOverlongNamesReachNoLog() throws {
+    func testWhatTheEngineTakesOnTrustIsCheckedBeforeTheLog() throws {
         let owner = try worker("a").open()
         let run = try startRun("w")
         waitUntil("the worker has the run") { owner.runs == [run] }
@@ -103,6 +103,8 @@ final class WorkerRefusalTests: ClusterWithWorkers {
         ]
         let before = appliedIndex
         for command in commands { XCTAssertTrue(try owner.outcome(of: command).reason.contains("has 513 bytes")) }
+        let exhausted = Command.Checkpoint(run: run, epoch: epoch, key: "k", failure: "no", exhaustion: .init())
+        XCTAssertTrue(try owner.outcome(of: .checkpoint(exhausted)).reason.contains("begun_count"))
         XCTAssertEqual(appliedIndex, before)
     }
 

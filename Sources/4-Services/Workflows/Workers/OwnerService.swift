@@ -190,7 +190,7 @@ struct OwnerService {
             return refuse(.refused, "a worker may propose only what the code of a run does")
         }
         guard session.holds(run, epoch) else { return refuse(.lost, "the worker does not own the run in this epoch") }
-        if let problem = command.problemWithNames(engine.limits) { return refuse(.refused, problem) }
+        if let problem = command.problemOfWorker(engine.limits) { return refuse(.refused, problem) }
         session.proposalCount += 1
         group.propose(command) { result in
             session.proposalCount -= 1

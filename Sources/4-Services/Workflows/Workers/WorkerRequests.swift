@@ -30,11 +30,14 @@ extension Command {
         }
     }
 
-    /// The engine stores these names without a look at their sizes, and limits count only a part of them.
+    /// What the engine takes on trust from nodes. It stores these names without a look at their sizes.
     /// - Returns: why a worker may not propose the command, or nil.
-    func problemWithNames(_ limits: WorkflowLimits) -> String? {
+    func problemOfWorker(_ limits: WorkflowLimits) -> String? {
         let names: [String]
         switch self {
+        // Its event would not say that the attempts are used up, so only the replicas that have the run in memory would know.
+        case .checkpoint(let step) where step.exhaustion != nil && !step.failure.isEmpty && step.begunCount == 0:
+            return "the failure of a step's last attempt has no begun_count: give it one"
         case .checkpoint(let checkpoint): names = [checkpoint.undoneKey]
         case .delegation(let delegation):
             // The engine checks the key, and the id of a child is that.

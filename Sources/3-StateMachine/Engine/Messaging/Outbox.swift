@@ -17,6 +17,14 @@ package struct OutboxPart: RunPart {
     /// The receiver of the first message could not take it.
     package var isPostponed: Bool { run.state.outboxWaitMilliseconds != 0 }
     var byteCount: Int { run.outboxMemory.byteCount }
+    /// The answer to a request to cancel names only its event, which has the position in the code of a Swift run.
+    var neededEventIDs: [Int64] {
+        guard run.isSwiftWorkflow else { return [] }
+        return (messages + remote.map(\.message)).compactMap { message in
+            guard case .cancel? = message.content, message.initiatedEventID > 0 else { return nil }
+            return message.initiatedEventID
+        }
+    }
     var backgroundDeadline: Int64? {
         guard run.state.hasUndeliveredMessages else { return nil }
         if passableTurns != 0 { return 0 }

@@ -197,8 +197,9 @@ final class WorkerSession {
             return answer(response)
         }
         let now = clock.continuousNow
-        let needsLease = stream?.leaseEnd ?? 0 < now + lease / 2 && leaseEnd(of: poll.arrival) >= now + lease / 2
-        if needsLease || now >= poll.arrival + lease / 4 { answer(response) }
+        // The cluster's own lease may allow far less than the worker's. So an answer is due when it doubles what the worker has left.
+        let (granted, possible) = (max(now, stream?.leaseEnd ?? 0) - now, max(now, leaseEnd(of: poll.arrival)) - now)
+        if granted < possible / 2 || now >= poll.arrival + lease / 4 { answer(response) }
     }
 
     /// The lease counts from when the worker sent its request, which was before that arrived. It must end a whole lease after this

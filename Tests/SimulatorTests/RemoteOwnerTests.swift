@@ -54,6 +54,31 @@ final class RemoteOwnerTests: XCTestCase {
         }
     }
 
+    /// With an archive, a node grants only 2 s at a time.
+    func testAnArchiveDoesNotKeepAnIdleWorkerBusy() throws {
+        let stepCounts = try [false, true].map { hasArchive in
+            var options = SimulationOptions(seed: 1)
+            options.profile = .calm
+            options.plan = try Plan(
+                "nodes 1 shards 1 archive \(hasArchive)\n0 0 useOwners 1 bareNodes\n1 10000 startErrand 1 flakyStep")
+            let outcome = simulate(options)
+            XCTAssertNil(outcome.violation)
+            return outcome.stepCount
+        }
+        XCTAssertLessThan(stepCounts[1], 3 * stepCounts[0])
+    }
+
+    /// With this seed, a node keeps no old event in memory that it does not need.
+    func testAParentHearsThatItsChildInAnotherShardIsCancelled() throws {
+        let steps = (1...8).map {
+            "\($0)0 \($0)000 startErrand 1 threeSteps ownChild\n\($0)1 \($0)330 hinderErrand byCancellation\n"
+        }
+        var options = SimulationOptions(seed: 8)
+        options.plan = try Plan(
+            "nodes 1 shards 2 archive false\n0 0 useOwners 1 bareNodes\n1 0 distance 100\n" + steps.joined())
+        XCTAssertNil(simulate(options).violation)
+    }
+
     func testTheDrillsOfSwiftCodeHoldInAWorker() {
         var options = SimulationOptions(seed: 1)
         options.drawPlan(features: [.owners, .drills], groups: false)

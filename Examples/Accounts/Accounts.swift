@@ -63,9 +63,7 @@ func payRent(_ cluster: some WorkflowClient) async throws {
 @main
 struct Accounts {
     static func main() async throws {
-        let peers = CommandLine.arguments.dropFirst().compactMap { HostPort($0) }
-        guard !peers.isEmpty else { return print("usage: accounts HOST:PORT…") }
-        try await withWorker(WorkerConfiguration(peers: peers), workflows: Account(), Transfer()) { cluster in
+        try await withWorker(.fromEnvironment(), workflows: Account(), Transfer()) { cluster in
             try await payRent(cluster)
         }
     }

@@ -5,7 +5,9 @@ struct Heartbeat {
     /// `heartbeat HOST:PORT…` lists these nodes of a cluster. Then two members of another Raft group exchange a message.
     static func main() async throws {
         let peers = CommandLine.arguments.dropFirst().compactMap { HostPort($0) }
-        guard !peers.isEmpty else { return print("usage: heartbeat HOST:PORT…") }
+        guard !peers.isEmpty, peers.count == CommandLine.arguments.count - 1 else {
+            return print("usage: heartbeat HOST:PORT…")
+        }
 
         let thread = try LoopThread()
         let loop = thread.loop

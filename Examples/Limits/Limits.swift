@@ -37,9 +37,7 @@ struct DailyReports: Workflow {
 @main
 struct ReportWorker {
     static func main() async throws {
-        let peers = CommandLine.arguments.dropFirst().compactMap { HostPort($0) }
-        guard !peers.isEmpty else { return print("usage: report-worker HOST:PORT…") }
-        let worker = try WorkflowWorker(WorkerConfiguration(peers: peers), app: "reports") {
+        let worker = try WorkflowWorker(.fromEnvironment(), app: "reports") {
             Report()
             Notify()
             DailyReports()

@@ -29,7 +29,9 @@ struct Payroll: Workflow {
 struct PayrollNode {
     static func main() async throws {
         let addresses = CommandLine.arguments.dropFirst().compactMap { HostPort($0) }
-        guard addresses.count > 1 else { return print("usage: payroll OWN_HOST:PORT VOTER_HOST:PORT…") }
+        guard addresses.count > 1, addresses.count == CommandLine.arguments.count - 1 else {
+            return print("usage: payroll OWN_HOST:PORT VOTER_HOST:PORT…")
+        }
         var configuration = NodeConfiguration(
             address: addresses[0], dataDirectory: "payroll-\(addresses[0].port)", peers: Array(addresses.dropFirst()))
         configuration.isNonVoter = true

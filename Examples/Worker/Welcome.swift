@@ -12,9 +12,7 @@ struct Welcome: Workflow {
 @main
 struct WelcomeWorker {
     static func main() async throws {
-        let peers = CommandLine.arguments.dropFirst().compactMap { HostPort($0) }
-        guard !peers.isEmpty else { return print("usage: welcome-worker HOST:PORT…") }
-        let worker = try WorkflowWorker(WorkerConfiguration(peers: peers)) { Welcome() }
+        let worker = try WorkflowWorker(.fromEnvironment()) { Welcome() }
         try await worker.serveUntilTerminated()
     }
 }

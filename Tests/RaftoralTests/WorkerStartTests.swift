@@ -44,6 +44,36 @@ final class WorkerStartTests: LoopTestCase {
         }
     }
 
+    func test_theEnvironmentNamesTheCluster() throws {
+        func read(_ variables: [String: String]) throws -> EnvironmentSettings {
+            try EnvironmentSettings { variables[String($0.dropFirst("RAFTORAL_".count))] }
+        }
+        var configuration = WorkerConfiguration(try read([:]))
+        XCTAssertEqual("\(configuration.peers) \(configuration.namespace)", "[127.0.0.1:7233] default")
+        let variables = ["ADDRESS": "127.0.0.1:1, [::1]:2", "NAMESPACE": "a", "CLIENT_NAMESPACE": "b", "TOKEN": "t"]
+        configuration = WorkerConfiguration(try read(variables))
+        XCTAssertEqual("\(configuration.peers) \(configuration.namespace)", "[127.0.0.1:1, [::1]:2] b")
+        configuration.peers[0].port = 3
+        XCTAssertThrowsError(try WorkflowWorker(configuration, log: .silent) { Self.double }) {
+            Self.expect("\($0)", has: "only for RAFTORAL_ADDRESS")
+        }
+        for wrong in ["127.0.0.1", "127.0.0.1:0", ""] {
+            XCTAssertThrowsError(try read(["ADDRESS": "127.0.0.1:1,\(wrong)"])) {
+                Self.expect("\($0)", has: "RAFTORAL_ADDRESS: '\(wrong)' is not")
+            }
+        }
+        var expected = ClientSecurityFiles()
+        (expected.trusted, expected.certificate, expected.key, expected.token) = ("a", "b", "c", "d")
+        XCTAssertEqual(
+            try read(["TLS_CA": "a", "TLS_CERT": "b", "TLS_KEY": "c", "TOKEN_FILE": "d"]).security, expected)
+        XCTAssertTrue(try read(["TLS": "true"]).security.isTLS)
+        XCTAssertTrue(try read(["TLS": "Off"]).security.allowsCleartextToken)
+        let wrongToken = WorkerConfiguration(try read(["ADDRESS": "127.0.0.1:1", "TOKEN": "two words"]))
+        XCTAssertThrowsError(try WorkflowWorker(wrongToken, log: .silent) { Self.double }) {
+            Self.expect("\($0)", has: "RAFTORAL_TOKEN: a token is")
+        }
+    }
+
     func test_aWorkerWithoutAClusterGivesUpInTime_orStopsWhenItIsAsked() throws {
         let silent = try silentAddress(on: loop)
         try onLoop {

@@ -326,6 +326,16 @@ final class SwiftLimitTests: ClusterOfShards {
         XCTAssertEqual(try values(), [0, 0, 0], "the code has none of them")
     }
 
+    func testAnAppOfAnSDKLeavesTheDeclarationsOfItsNamesakeInSwift() throws {
+        kind = .worker
+        kill(try deploy(Old.self))
+        for _ in 1...15 {
+            try call(DeclareRequest(app: "shop", identity: "python", workerKey: "python"))
+            letTimePass(.seconds(5))
+        }
+        XCTAssertEqual(try values(), [3, 3, 3])
+    }
+
     func testDeclarationsFollowTheCodeWhenAllHostsAgree_inNodes() throws { try checkDeploys(in: .node) }
     func testDeclarationsFollowTheCodeWhenAllHostsAgree_inWorkers() throws { try checkDeploys(in: .worker) }
 }

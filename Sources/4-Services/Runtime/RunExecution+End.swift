@@ -11,13 +11,12 @@ extension RunExecution {
         guard mayEnd() else { return }
         switch outcome {
         case .success(let payload):
-            let byteCountMax = valueByteCountMax
-            if payload.data.count <= byteCountMax {
+            if payload.data.count <= valueByteCountMax {
                 conclude(.completed, payload, failure: "")
             } else if calls.isStrict || run.format.endsSafely {
-                stall(UnstorableValue(tooLarge("result", payload.data.count, byteCountMax)), of: "the run's result")
+                stall(UnstorableValue(excess(of: payload, "result")), of: "the run's result")
             } else {
-                conclude(.failed, nil, failure: tooLarge("result", payload.data.count, byteCountMax))
+                conclude(.failed, nil, failure: excess(of: payload, "result"))
             }
         case .failure(is CancellationError) where isCancelled:
             conclude(.cancelled, nil, failure: withFailedCompensations(run.cancelReason))
@@ -56,6 +55,21 @@ extension RunExecution {
     func typed(_ error: any Error) -> Payload? {
         guard let payload = definition.errors?.encode(error) else { return nil }
         return payload.data.count <= valueByteCountMax ? payload : nil
+    }
+
+    /// For a value beyond `valueByteCountMax`.
+    func excess(of value: Payload, _ what: String) -> String {
+        tooLarge(what, value.data.count, valueByteCountMax) + remedyForLargeValue
+    }
+
+    /// Empty if a store would not help this run.
+    private var remedyForLargeValue: String { store == nil && run.format.usesStores ? ": \(Payload.storeRemedy)" : "" }
+
+    /// The cluster's refusal of a command is only a text.
+    func withRemedy(_ refusal: String) -> String {
+        let isOfSize =
+            refusal.hasPrefix("the command has") || refusal.contains(CommandRejection.Limit.payloadByteCount.rawValue)
+        return refusal + (isOfSize ? remedyForLargeValue : "")
     }
 
     /// The error that was recorded so; nil when it is of another type.

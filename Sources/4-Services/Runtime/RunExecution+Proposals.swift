@@ -79,7 +79,7 @@ extension RunExecution {
             case .conflict: stallInsteadOfEnd(Stall(cause: .nonDeterminism, rest: ": \(refusal)"))
             case .fullHistory:
                 stallInsteadOfEnd(Stall(cause: .fullHistory, rest: ", and cannot take \(call): \(refusal)"))
-            default: stallInsteadOfEnd(Stall(cause: .refusedCall, rest: ": \(call): \(refusal)"))
+            default: stallInsteadOfEnd(Stall(cause: .refusedCall, rest: ": \(call): \(withRemedy(refusal))"))
             }
         }
         return .settled

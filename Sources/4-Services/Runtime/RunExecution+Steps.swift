@@ -79,7 +79,7 @@ extension RunExecution {
                 if value.data.count <= valueByteCountMax {
                     return StepOutcome(value: value, attempt: series.token.attempt)
                 }
-                let excess = tooLarge("result", value.data.count, valueByteCountMax)
+                let excess = excess(of: value, "result")
                 if claim.marks != nil, isStep || calls.hasStrictRules { throw UnstorableValue(excess) }
                 return StepOutcome(failure: excess, attempt: series.token.attempt)
             } catch is AttemptPostponed {

@@ -83,7 +83,7 @@ extension RunExecution {
         case .success(let value) where value.data.count <= valueByteCountMax:
             StepOutcome(value: value, attempt: 1)
         case .success(let value):
-            StepOutcome(failure: tooLarge("answer", value.data.count, valueByteCountMax), attempt: 1)
+            StepOutcome(failure: excess(of: value, "answer"), attempt: 1)
         case .failure(is CancellationError):
             StepOutcome(failure: "the workflow has cancelled the handler of the update before its end", attempt: 1)
         case .failure(let error):

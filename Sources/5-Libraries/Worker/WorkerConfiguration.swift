@@ -1,4 +1,6 @@
 import RaftoralBase
+import RaftoralClient
+import RaftoralCredentials
 import RaftoralLibC
 import RaftoralRemoteRuntime
 import RaftoralRuntime
@@ -25,10 +27,31 @@ public struct WorkerConfiguration: Sendable {
     /// The worker holds `workflow.executingRunCountMax` runs and `workflow.cacheByteCountMax` bytes of each shard. The cluster's
     /// limits of values and histories apply.
     public var limits = Limits()
+    private var environment: EnvironmentSettings?
 
     public init(peers: [HostPort], namespace: String = defaultNamespace) {
         self.peers = peers
         self.namespace = namespace
+    }
+
+    package init(_ environment: EnvironmentSettings) {
+        self.init(peers: environment.peers, namespace: environment.namespace)
+        self.environment = environment
+    }
+
+    /// For the cluster and the namespace that the environment names: `RAFTORAL_ADDRESS`, `RAFTORAL_NAMESPACE`, and the variables
+    /// of TLS and tokens, which count unless the worker gets `security`. Throws for a wrong address.
+    public static func fromEnvironment() throws -> WorkerConfiguration {
+        WorkerConfiguration(try EnvironmentSettings())
+    }
+
+    func securityOfEnvironment() throws(WorkerError) -> ClientSecurityFiles? {
+        guard let environment else { return nil }
+        guard environment.security.token == nil || peers.allSatisfy(environment.peers.contains) else {
+            throw .invalid(
+                "the token of the environment is only for RAFTORAL_ADDRESS: keep `peers`, or give `security`")
+        }
+        return environment.security
     }
 
     /// Throws unless a worker can start with this configuration and these workflows.

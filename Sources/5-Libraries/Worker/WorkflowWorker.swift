@@ -68,7 +68,7 @@ public final class WorkflowWorker: Sendable {
         log: RaftoralLogger = .standard()
     ) throws {
         options = try configuration.options(for: registry)
-        var security = security
+        var security = try security ?? configuration.securityOfEnvironment()
         // Well within a lease, so that a token that expires costs the worker no run.
         security?.tokenRenewal = configuration.lease.nanoseconds / 4
         cluster = try RaftoralClient(

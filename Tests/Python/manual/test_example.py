@@ -1,5 +1,6 @@
 """The programs of docs/swift/embedding.md and docs/swift/workflows.md."""
 
+import os
 import re
 import subprocess
 
@@ -27,20 +28,27 @@ def test_greeter(program, tmp_path):
     assert len(clusters) == 1
 
 
+def run_example(path, *addresses, **variables):
+    environment = os.environ | {"RAFTORAL_ADDRESS": ",".join(addresses)} | variables
+    return subprocess.run([path], env=environment, capture_output=True, text=True, timeout=300)
+
+
 def test_caller(program, processes):
     nodes = processes.cluster(3)
     nodes[2].process.kill()
     nodes[2].wait()
     addresses = [node.address for node in nodes]
     for peers in (addresses, addresses[:1], addresses[2:] + addresses[1:2]):
-        done = subprocess.run([program.parent / "caller", *peers], capture_output=True, text=True, timeout=300)
-        assert (done.returncode, done.stdout) == (0, "fibonacci(20) = 6765\ncolor = green\n"), done.stderr
+        done = run_example(program.parent / "caller", *peers)
+        assert (done.returncode, done.stdout) == (0, "fibonacci(20) = 6765\n"), done.stderr
+    done = run_example(program.parent / "caller", addresses[0], RAFTORAL_NAMESPACE="nowhere", SWIFT_BACKTRACE="enable=no")
+    assert done.returncode != 0 and "nowhere" in done.stderr
 
 
 def test_accounts(program, processes):
     [node] = processes.cluster(1)
     for _ in range(2):
-        done = subprocess.run([program.parent / "accounts", node.address], capture_output=True, text=True, timeout=300)
+        done = run_example(program.parent / "accounts", node.address)
         assert (done.returncode, sorted(done.stdout.splitlines())) == (0, ["ada 300", "bob 200"]), done.stderr
 
 

@@ -115,7 +115,7 @@ def test_a_function_answers_updates_and_says_how_far_it_is(services):
 
 def test_functions_that_nobody_has_are_refused(node):
     async def body(client):
-        with pytest.raises(RPCError, match="node 1 has no Swift workflow 'unknown'; it has: .*fibonacci"):
+        with pytest.raises(RPCError, match="'unknown' is not registered in the namespace .* Swift worker .*fibonacci"):
             await client.start_workflow("unknown", id="u", task_queue=QUEUE)
 
     use(node, body)

@@ -78,7 +78,7 @@ def test_mistakes_are_refused(processes):
         ({"cron": "TZ=Europe @daily"}, "unknown time zone"),
         ({"cron": "TZ=../zoneinfo/Europe/Berlin @daily"}, "unknown time zone"),
         ({"action": ACTION | {"workflow_id": "w" * 990}}, "WorkflowId length exceeds limit"),
-        ({"action": ACTION | {"task_queue": {"name": "raftoral/functions"}}}, "has no Swift workflow 'T'"),
+        ({"action": ACTION | {"task_queue": {"name": "raftoral/functions"}}}, "'T' is not registered in the namespace"),
         ({"action": ACTION | {"cron_schedule": "@daily"}}, "put the times into the spec"),
         ({"initial_patch": {"backfill_request": [{"start_time": {"seconds": 5}}]}}, "backfill_request[0]"),
     ]

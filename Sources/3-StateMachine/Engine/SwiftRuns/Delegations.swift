@@ -229,6 +229,8 @@ struct DelegationEnd {
 package struct FunctionFailure {
     var message: String
     var error: Payload?
+    /// The code has failed on purpose. The history of a caller needs that for its own verdict.
+    var isFinal = false
 
     package init(message: String, error: Payload? = nil) {
         self.message = message
@@ -245,7 +247,8 @@ extension FunctionFailure {
 
     package func encoded() -> [UInt8] {
         Temporal.Failure(
-            message: message, source: "Swift", failureInfo: .applicationFailureInfo(.init(details: error?.list ?? []))
+            message: message, source: "Swift",
+            failureInfo: .applicationFailureInfo(.init(nonRetryable: isFinal, details: error?.list ?? []))
         ).encoded()
     }
 }

@@ -230,7 +230,8 @@ package struct SwiftPart: RunPart {
                 run.state.function?.hasUsedUpAttempts = isExhaustion(end.failure)
                 run.state.function?.hasFinalFailure = end.isFinal
             }
-            let failure = FunctionFailure(message: end.failure, error: end.result)
+            var failure = FunctionFailure(message: end.failure, error: end.result)
+            failure.isFinal = end.isFinal && run.state.function?.followsContract == true
             run.chain.end(after: failure.encoded(), 0, change)
         }
     }

@@ -58,13 +58,18 @@ package final class DeclarationCalls: FeatureCalls {
         guard call.accept(unless: problem) else { return }
         var declared = request.limits.map { Declarable.limit($0) }
         let name = request.namespaceName
+        // The ids of schedules leave out the prefix of a Swift app.
+        let prefix = SDKName.reservedPrefix.utf8
+        let app = String(
+            decoding: request.app.utf8.dropFirst(request.app.utf8.starts(with: prefix) ? prefix.count : 0),
+            as: UTF8.self)
         let schedules =
             request.schedules.map { (try? Temporal.CreateScheduleRequest(decoding: $0), UInt32?.none) }
-            + request.swiftSchedules.map { ($0.creation(in: request.app), max(1, $0.version)) }
+            + request.swiftSchedules.map { ($0.creation(in: app), max(1, $0.version)) }
         schedules[...].inTurn { [self] schedule, next in
             guard let one = schedule.0,
-                one.scheduleID.utf8.starts(with: "\(request.app)/".utf8)
-            else { return call.fail(.invalidArgument, "a schedule is malformed, or its id lacks '\(request.app)/'") }
+                one.scheduleID.utf8.starts(with: "\(app)/".utf8)
+            else { return call.fail(.invalidArgument, "a schedule is malformed, or its id lacks '\(app)/'") }
             ScheduleCalls(workflows: workflows).prepare(
                 one.schedule, id: one.scheduleID, nil, nil, swiftVersion: schedule.1, in: name, for: call
             ) {

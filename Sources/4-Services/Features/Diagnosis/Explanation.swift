@@ -161,6 +161,9 @@ struct Explanation {
             case Wait.lostWorkers: return "\(type) waits for a worker that executes it alone\(failure())"
             case Wait.olderSDK:
                 return "A newer SDK has begun \(type), and the free workers of \(queue) have an older one."
+            case Wait.unknownType where isSwift:
+                let version = wait?.message.text(after: "\" version ", upTo: " ").map { ", version \($0)," } ?? ""
+                return "No worker or node with the code of \(type)\(version) is up."
             case Wait.unknownType: return "Unknown workflow type \(type)\(failure())"
             case Wait.timeout: return "The workflow task of \(type) keeps timing out\(failure())"
             default: return "The \(isSwift ? "code" : "workflow task") of \(type) keeps failing\(failure(group.cause))"
@@ -343,8 +346,13 @@ struct Explanation {
     /// The error of our SDKs for a call to the cluster, or to the store of large values.
     private static let failedCall = "CallError"
 
+    /// The record that Swift code has not asked for is the marker of a patch.
+    private var lacksPatch: Bool { isSwift && wait?.message.includes("\"\(SDKName.reservedPrefix)patch/") == true }
+
     private var remedyForCode: String {
         switch group.cause {
+        case Wait.nonDeterminism where lacksPatch:
+            "Old code has got a run of newer code, whose patch it lacks. Finish the deploy, or deploy the newer code again."
         case Wait.nonDeterminism:
             isSwift
                 ? "Deploy the code that last advanced these runs, and guard the change with a patch or a new version."
@@ -366,10 +374,9 @@ struct Explanation {
         case Self.unfitResult:
             "Deploy code that accepts the stored result. If an operator has given a wrong one, docs/operating/paused-steps.md "
                 + "says when you can reset the workflow to before the step."
-        case Wait.stoppedNode:
-            "Find the cause in that node's output. Deploy a fix and use 'raftoral workflow resume ID', or terminate the workflow."
-        case Wait.stoppedWorkers:
-            "Find the cause in that worker's output. Deploy a fix and use 'raftoral workflow resume ID', or terminate the workflow."
+        case Wait.stoppedNode, Wait.stoppedWorkers:
+            "Find the cause in that \(group.cause == Wait.stoppedNode ? "node" : "worker")'s output. Deploy a fix and use "
+                + "'raftoral workflow resume ID', or terminate the workflow, which skips its compensations."
         case Wait.lostWorkers:
             "Start a worker that has the workflow, unless one runs. If that worker vanishes, too, the run stalls."
         case Wait.refusedCall:

@@ -57,8 +57,10 @@ package final class Declarer {
         clock: any Clock, log: RateLimitedLogger, send: @escaping Send
     ) {
         guard let app = registry.app else { return nil }
+        // No app of an SDK has the prefix, so its namesake in another language cannot remove what this app declares.
         request = DeclareRequest(
-            namespace: namespace, app: app, identity: identity, workerKey: key, limits: registry.declarations.limits,
+            namespace: namespace, app: SDKName.reservedPrefix + app, identity: identity, workerKey: key,
+            limits: registry.declarations.limits,
             swiftSchedules: withSchedules ? registry.declarations.schedules : [])
         self.clock = clock
         self.log = log

@@ -18,6 +18,10 @@ struct LargeValues {
     var isIdle: Bool { tasks.isEmpty }
 }
 
+extension Payload {
+    package static let storeRemedy = "set `store` for large values in all nodes, workers and clients"
+}
+
 extension RunExecution {
     /// Nil also if nodes that cannot read references may get the run.
     private var writtenStore: (any PayloadStore)? { run.format.usesStores ? store : nil }

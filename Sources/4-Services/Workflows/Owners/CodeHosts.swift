@@ -83,7 +83,13 @@ package final class CodeHosts {
     }
 
     /// For the refusal of an unknown type.
-    func knownTypes(in name: String) -> String {
+    /// Why the start of a type that no host has ever had is refused.
+    func refusal(of type: String, version: UInt32?, in name: String) -> String {
+        "workflow type '\(type)'\(version.map { " version \($0)" } ?? "") is not registered in the namespace '\(name)': "
+            + "start a Swift worker of that namespace, or a node, that has it. Registered are: \(knownTypes(in: name))"
+    }
+
+    private func knownTypes(in name: String) -> String {
         let ofWorkers = number(of: name).map { workers.codes(in: $0).map(\.type) } ?? []
         return Set(registry.types + catalog.all.map(\.type) + ofWorkers).subtracting(WorkflowRegistry.builtInTypes)
             .ordered().joined(separator: ", ")

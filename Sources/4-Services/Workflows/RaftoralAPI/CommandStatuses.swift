@@ -1,5 +1,7 @@
+import RaftoralBase
 import RaftoralModel
 import RaftoralRouter
+import RaftoralRuntime
 import RaftoralTransport
 
 extension CommandRejection {
@@ -17,6 +19,9 @@ extension CommandRejection {
             case .superseded: .aborted
             case .invalid: .invalidArgument
             }
+        if case .limitExceeded(.payloadByteCount, _, _) = self {
+            return GRPCStatus(code: code, message: "\(description): \(Payload.storeRemedy)")
+        }
         return GRPCStatus(code: code, message: description)
     }
 }

@@ -72,10 +72,8 @@ package struct WorkflowService: NamespaceService {
             if !isCurrent, workflows.group.leader != .none, workflows.group.members.count > 1 {
                 return workflows.read(for: call) { _ in self.start(call, request, isCurrent: true) }
             }
-            let asked = request.version == 0 ? "" : " version \(request.version)"
-            let message =
-                "workflow type '\(request.type)'\(asked) is not registered on node \(node.id); it has: "
-                + hosts.knownTypes(in: namespace)
+            let asked = request.version == 0 ? nil : request.version
+            let message = hosts.refusal(of: request.type, version: asked, in: namespace)
             return call.fail(GRPCStatus(.notFound, message), details: .reason(.unknownType))
         }
         if workflows.declarers?.delaysStart(of: request.type, in: namespace, again: { self.start(call, request) })

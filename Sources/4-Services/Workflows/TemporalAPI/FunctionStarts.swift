@@ -28,9 +28,7 @@ extension TemporalService {
         }
         let function = function(type, version: asked, call)
         guard function.version > 0 else {
-            let named = "'\(type)'" + (asked.map { " version \($0)" } ?? "")
-            let message =
-                "node \(node.id) has no Swift workflow \(named); it has: \(workflows.hosts.knownTypes(in: namespace))"
+            let message = workflows.hosts.refusal(of: type, version: asked, in: namespace)
             call.fail(GRPCStatus(.invalidArgument, message), details: .reason(.unknownType))
             return nil
         }

@@ -73,7 +73,13 @@ package struct LimitCommand: NamedCommand {
             guard options.output == .table else { return Console.json(["limits": views]) }
             Console.table(
                 ["OF", "LIMIT", "RUNNING", "WAITING"],
-                limits.map { [$0.limit.subject, "\($0.limit.count)", "\($0.runningCount)", "\($0.waitingCount)"] })
+                limits.map {
+                    let scope = $0.limit.perKey || !$0.limit.attribute.isEmpty ? " in all keys" : ""
+                    return [
+                        $0.limit.subject, "\($0.limit.count)", "\($0.runningCount)\(scope)",
+                        "\($0.waitingCount)\(scope)",
+                    ]
+                })
         }
     }
 }

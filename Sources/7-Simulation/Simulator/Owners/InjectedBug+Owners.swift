@@ -9,6 +9,7 @@ extension InjectedBug {
             """
             1 0 startErrand 1 flakyStep
             2 500 freezeOwner suspended all 7000
+            3 9000 startErrand 1 nap
             """
         ) { $0.leasesMissSuspends = true },
         ownerBug(

@@ -190,7 +190,7 @@ final class DeclarationTests: XCTestCase {
             expect(keys, is: ["2", "2", nil, "bob", "di", "ed", "flo"])
             let (first, second) = (try await cluster.key(of: "1"), try await cluster.key(of: "2"))
             XCTAssertNotEqual(first, second)
-            XCTAssertLessThanOrEqual(first?.utf8.count ?? .max, 64)
+            expect(first, is: "0935c6d4b7af308fc98c3ab38f0c3b1dab71c82e8ec3a899909498eac4e6b308")
         }
     }
 

@@ -57,7 +57,7 @@ package struct TokenCommand: NamedCommand {
         }
 
         private func line(for token: String) -> String {
-            let digest = Self.hexadecimal(Digest.sha256(Array(token.utf8)))
+            let digest = Digest.sha256(Array(token.utf8)).hexadecimal
             let expiry = expiresIn.map { " expires=" + CivilDate.text(seconds: Int64(time(nil)) + $0.seconds) } ?? ""
             return "token \(name) sha256:\(digest) \(role.joined(separator: " "))\(expiry)"
         }
@@ -75,10 +75,6 @@ package struct TokenCommand: NamedCommand {
         }
 
         /// The default generator is cryptographically secure: getrandom(2).
-        static func makeSecret() -> String { hexadecimal((0..<32).map { _ in UInt8.random(in: .min ... .max) }) }
-
-        private static func hexadecimal(_ bytes: [UInt8]) -> String {
-            bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-        }
+        static func makeSecret() -> String { (0..<32).map { _ in UInt8.random(in: .min ... .max) }.hexadecimal }
     }
 }

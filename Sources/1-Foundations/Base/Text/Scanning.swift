@@ -9,6 +9,11 @@ extension UInt8 {
     }
 }
 
+extension [UInt8] {
+    /// Two lowercase digits for each byte.
+    package var hexadecimal: String { map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined() }
+}
+
 extension ArraySlice<UInt8> {
     /// Removes the word from the front, if it is there.
     package mutating func take(_ word: String) -> Bool {

@@ -42,7 +42,7 @@ struct AWSSignature {
         let scope = scopeParts.joined(separator: "/")
         let text = "\(scheme)-HMAC-SHA256\n\(time)\n\(scope)\n" + Self.hash(Array(request.joined(separator: "\n").utf8))
         let key = scopeParts.reduce(Array("\(scheme)\(credentials.secret)".utf8), Self.hmac)
-        let signature = Self.hexadecimal(Self.hmac(key, text))
+        let signature = Self.hmac(key, text).hexadecimal
         let value =
             "\(scheme)-HMAC-SHA256 Credential=\(credentials.id)/\(scope), SignedHeaders=\(names), Signature=\(signature)"
         return fields + [("authorization", value)]
@@ -53,7 +53,7 @@ struct AWSSignature {
         parameters.sorted { $0.key < $1.key }.map { "\($0.key)=\(OutsideURL.escaped($0.value))" }.joined(separator: "&")
     }
 
-    static func hash(_ bytes: [UInt8]) -> String { hexadecimal(Digest.sha256(bytes)) }
+    static func hash(_ bytes: [UInt8]) -> String { Digest.sha256(bytes).hexadecimal }
 
     /// Returns the value of `Content-MD5`, which a bucket with Object Lock demands, or nil where OpenSSL is restricted to FIPS.
     static func contentMD5(_ bytes: [UInt8]) -> String? {
@@ -78,10 +78,6 @@ struct AWSSignature {
         var digest = [UInt8](repeating: 0, count: 32)
         HMAC(EVP_sha256(), key, Int32(key.count), text, text.utf8.count, &digest, nil)
         return digest
-    }
-
-    private static func hexadecimal(_ bytes: [UInt8]) -> String {
-        bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
 }
 

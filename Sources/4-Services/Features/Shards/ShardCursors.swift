@@ -45,8 +45,6 @@ extension ShardCursors {
 }
 
 extension [UInt8] {
-    var hexadecimal: String { map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined() }
-
     init?(hexadecimal text: ArraySlice<UInt8>) {
         let digits: [UInt8] = text.compactMap(\.hexDigitValue)
         self = stride(from: 1, to: digits.count, by: 2).map { digits[$0 - 1] << 4 | digits[$0] }

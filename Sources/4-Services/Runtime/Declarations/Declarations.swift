@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralTransport
 
 /// How many runs of a workflow execute at a time, across all nodes and workers. Further starts return at once, and their runs wait.
 ///
@@ -28,7 +29,7 @@ public struct WorkflowLimit: Equatable, Sendable {
 ///
 /// It is stored as the search attribute `RaftoralKey`, and no codec encrypts it. An empty text is no key.
 public struct WorkflowKey<Input>: Sendable {
-    /// The key of a Swift run. Of a longer one, the beginning and a hash count.
+    /// The key of a Swift run. Of a longer one, its SHA-256 counts, as in the other languages.
     static var runKeyByteCountMax: Int { 64 }
 
     /// Nil: the workflow declares no key.
@@ -45,11 +46,7 @@ public struct WorkflowKey<Input>: Sendable {
     package func text(for input: Input) -> String {
         guard let key = read?(input) else { return "" }
         guard key.utf8.count > Self.runKeyByteCountMax || key.hasNUL else { return key }
-        var hash = StableHash()
-        hash.add(key)
-        // Whole characters of up to 4 bytes each, so that the hash has room.
-        let beginning = String(String.UnicodeScalarView(key.unicodeScalars.prefix(11).prefix { $0 != "\0" }))
-        return "\(beginning)#\(String(hash.mixed, radix: 16))"
+        return Digest.sha256(Array(key.utf8)).hexadecimal
     }
 }
 

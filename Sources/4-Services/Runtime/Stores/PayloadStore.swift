@@ -68,9 +68,9 @@ package struct PayloadReference: Sendable {
     /// Each attempt has a name of its own, so one that is late or cut off cannot damage an object in use.
     private init(newFor object: [UInt8]) {
         let day = CivilDate.text(seconds: Int64(Date().timeIntervalSince1970)).prefix(10)
-        name = "\(day)/\(Self.text(of: (0..<16).map { _ in .random(in: 0 ... .max) }))"
+        name = "\(day)/\((0..<16).map { _ in UInt8.random(in: 0 ... .max) }.hexadecimal)"
         size = object.count
-        checksum = Self.text(of: Digest.sha256(object))
+        checksum = Digest.sha256(object).hexadecimal
     }
 
     private var payload: Payload {
@@ -79,10 +79,6 @@ package struct PayloadReference: Sendable {
     }
 
     private static let digits = "0123456789abcdef"
-
-    private static func text(of bytes: [UInt8]) -> String {
-        bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-    }
 }
 
 // One attempt each.
@@ -121,7 +117,7 @@ extension PayloadReference {
                 let remedy = "restore it, and check that all processes use the same store"
                 throw StoreFailure(.dataLoss, "the object \(name) is missing from the store: \(remedy)")
             }
-            guard object.count == reference.size, text(of: Digest.sha256(object)) == reference.checksum else {
+            guard object.count == reference.size, Digest.sha256(object).hexadecimal == reference.checksum else {
                 throw StoreFailure(
                     .dataLoss, "the object \(name) has changed in the store: restore its original content")
             }

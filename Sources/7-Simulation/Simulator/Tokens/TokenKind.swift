@@ -83,7 +83,7 @@ package enum TokenKind: String, CaseIterable, Sendable {
             Temporal.ListNamespacesRequest(nextPageToken: token),
             Temporal.ListNexusEndpointsRequest(nextPageToken: token),
             ListWorkflowsRequest(pageToken: "1-" + String(decoding: token, as: UTF8.self), namespace: name),
-            ListWorkflowsRequest(pageToken: hexadecimal(token), namespace: name, query: "WorkflowId > 'a'"),
+            ListWorkflowsRequest(pageToken: token.hexadecimal, namespace: name, query: "WorkflowId > 'a'"),
         ]
     }
 
@@ -96,7 +96,7 @@ package enum TokenKind: String, CaseIterable, Sendable {
         let (digits, signature) = (text.dropLast(32).compactMap(\.hexDigitValue), String(text.suffix(32)))
         let reference = stride(from: 1, to: digits.count, by: 2).map { UInt8(digits[$0 - 1] << 4 | digits[$0]) }
         return Holding(token: reference) { token in
-            let callbacks = [hexadecimal(token) + signature, String(decoding: token, as: UTF8.self)].map {
+            let callbacks = [token.hexadecimal + signature, String(decoding: token, as: UTF8.self)].map {
                 Temporal.Callback(
                     nexus: .init(url: NexusEndpoints.systemURL, header: [NexusEndpoints.callbackTokenHeader: $0]))
             }
@@ -158,9 +158,5 @@ package enum TokenKind: String, CaseIterable, Sendable {
                     namespace: name, deploymentName: "d", conflictToken: token, identity: "i"),
             ]
         }
-    }
-
-    private static func hexadecimal(_ bytes: [UInt8]) -> String {
-        bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
 }

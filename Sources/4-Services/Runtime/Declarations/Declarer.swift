@@ -57,7 +57,7 @@ package final class Declarer {
         clock: any Clock, log: RateLimitedLogger, send: @escaping Send
     ) {
         guard let app = registry.app else { return nil }
-        // No app of an SDK has the prefix, so its namesake in another language cannot remove what this app declares.
+        // With the prefix, a namesake of this app in another language does not remove what it declares.
         request = DeclareRequest(
             namespace: namespace, app: SDKName.reservedPrefix + app, identity: identity, workerKey: key,
             limits: registry.declarations.limits,

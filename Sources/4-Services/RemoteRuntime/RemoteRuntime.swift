@@ -16,14 +16,15 @@ package final class RemoteRuntime {
 
     /// What other threads may ask while workflow code blocks the loop.
     package final class Presence: Sendable {
-        fileprivate struct Entry {
+        struct Entry {
             let sign: ExchangeRunsRequest
             let occupant: @Sendable () -> LoopOccupant?
         }
 
-        fileprivate let entries = Mutex<[Entry]>([])
+        let entries = Mutex<[Entry]>([])
 
-        package var loopOccupant: LoopOccupant? { entries.withLock { $0 }.lazy.compactMap { $0.occupant() }.first }
+        /// Not lazy: that would ask an entry twice, and trap if its code has left the loop in between.
+        package var loopOccupant: LoopOccupant? { entries.withLock { $0 }.compactMap { $0.occupant() }.first }
         /// Each of these calls keeps a shard from giving the worker's runs to others.
         package var signsOfLife: [ExchangeRunsRequest] { entries.withLock { $0.map(\.sign) } }
     }

@@ -21,6 +21,7 @@ struct Outbox {
     /// The releases that the leader has not confirmed. One of an ended stream may yet be applied, so its run must not execute again.
     private(set) var unconfirmed: [RunID: RunRelease] = [:]
 
+    var unsentCount: Int { commands.count }
     var hasNews: Bool { hasCommand || !releases.isEmpty || !troubles.isEmpty }
     private var hasCommand: Bool { !commands.isEmpty && open.count < Self.openCommandCountMax }
 

@@ -15,6 +15,8 @@ final class Registration {
     /// Further time for each of its records, because the next owner has to replay them.
     private static let idleMillisecondsPerRecord: UInt64 = 10
     private static let sweepMilliseconds: UInt64 = 1_000
+    /// A turn ends after so many commands. Otherwise all runs travel in one batch, and worker and node wait for each other in turn.
+    private static let turnCommandCount = 16
 
     private struct Stay {
         var changedAt: Nanoseconds
@@ -106,6 +108,9 @@ final class Registration {
             return completion(ProposalOutcome(.failure(.tooLarge(reason))))
         }
         outbox.add(command, byteCount: byteCount, completion)
+        if outbox.unsentCount.isMultiple(of: Self.turnCommandCount) {
+            runtime.yieldLoop(until: context.environment.turns)
+        }
         onChange()
     }
 

@@ -86,6 +86,8 @@ final class RunScheduler: @unchecked Sendable {
     let fatalRuns: FatalRuns?
     /// The node is about to stop, so no attempt begins.
     let isFinishing = Atomic(false)
+    /// Set: after the current run, the others wait for the next of these turns. Used on the loop only.
+    var awaitedTurns: (any Turns)?
     private let jobCountPerTurnMax: Int
     private let lock = Lock()
     private var ready: Deque<RunExecutor> = []
@@ -145,6 +147,17 @@ final class RunScheduler: @unchecked Sendable {
         Task.detached(executorPreference: loop) { self.pump() }
     }
 
+    /// A further job ends the wait, too, so a stop needs no turn.
+    private func schedulePump(after turns: any Turns) {
+        lock.withLock { isPumpScheduled = false }
+        var turn: (any TurnRequest)?
+        turn = turns.register { [self] in
+            turn.take()?.unregister()
+            if let next = lock.withLock({ ready.first }) { wake(next) }
+        }
+        turn?.request()
+    }
+
     func begin(_ step: String, of executor: RunExecutor) { lock.withLock { executor.steps.append(step) } }
 
     func end(_ step: String, of executor: RunExecutor) {
@@ -169,6 +182,7 @@ final class RunScheduler: @unchecked Sendable {
         while budget > 0, let executor = takeReady() {
             run(executor, &budget)
             if budget == 0 { wake(executor) }
+            if let turns = awaitedTurns.take() { return schedulePump(after: turns) }
         }
         lock.lock()
         isPumpScheduled = !ready.isEmpty
@@ -217,4 +231,9 @@ final class RunScheduler: @unchecked Sendable {
         pieceCount += 1
         return executor.items.popFirst()
     }
+}
+
+extension WorkflowRuntime {
+    /// Lets the loop end its turn after the run that has it now, so that what the runs have proposed can leave.
+    package func yieldLoop(until turns: any Turns) { scheduler.awaitedTurns = turns }
 }

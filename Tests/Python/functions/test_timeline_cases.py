@@ -7,6 +7,7 @@ import pytest
 
 from functions.sites import Site, failure, needs_raftoral, result
 from support.nodes import wait_for
+from support.temporal_player import SHORT, Player, command
 
 pytestmark = needs_raftoral
 INTERNAL = re.compile(r"raftoral/|binary/|%2F|batch|[0-9a-f]{8}-[0-9a-f]{4}-5")
@@ -69,6 +70,35 @@ def test_a_checkout_shows_its_calls_waits_and_compensations(site):
     assert "TimerCanceled" in shown(site, "history", run, "--events")
     call = shown(site, "describe", waiting)
     assert f'input "a81", {seats}2\n' in call and "wait for the key" in call and not INTERNAL.search(call), call
+
+
+@pytest.mark.parametrize("language", ["python"])
+@pytest.mark.parametrize(
+    ("timer", "signal", "status"),
+    [
+        ("receive paid-1", "paid", "completed"),
+        ("receive paid-1", "other", "timed out"),
+        ("timeout-1", "paid", "completed"),
+        ("timeout-1", None, "timed out"),
+    ],
+)
+def test_a_fired_timer_counts_once_the_code_has_seen_it_without_a_rival(site, timer, signal, status):
+    player = Player(site.channel, site.queue, site.queue)
+    player.start()
+    start = command("start_timer", timer_id=timer, start_to_fire_timeout=SHORT)
+    player.complete(player.task(), start, sdk_metadata={"sdk_name": "raftoral-python"})
+    player.history(having="timer_fired")
+    if signal:
+        player.signal(signal_name=signal)
+
+    def entry():
+        timeline = json.loads(site.command("workflow", "describe", player.name, "-n", site.queue, "-o", "json"))["timeline"]
+        return next(one for one in timeline if one["kind"] in ("wait", "timeout"))
+
+    assert entry()["status"] == "waiting"
+    player.complete(player.task())
+    ended = entry()
+    assert ended["status"] == status and ("or by the timeout" in ended.get("note", "")) == (status == "completed")
 
 
 @pytest.mark.parametrize("is_sealed", [False, pytest.param(True, marks=pytest.mark.variant)])

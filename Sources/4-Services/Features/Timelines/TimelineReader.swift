@@ -44,6 +44,7 @@ final class TimelineReader {
                 default: event.reportedStep != nil
                 }
             if isNews { waits.settleTask() }
+            if isNews, whole.eventType != .workflowTaskScheduled { waits.countNews() }
             rows.advance(to: id, at: whole.eventTime?.milliseconds ?? 0)
             let record = source.isSwift ? whole.checkpoint : nil
             if !work.read(event, record, metadata: whole.userMetadata, isFunction: isFunction) {

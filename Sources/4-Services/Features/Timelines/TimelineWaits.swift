@@ -13,6 +13,10 @@ final class TimelineWaits {
     private var timedSignals: [Int64: UTF8Key] = [:]
     /// The last event of each signal.
     private var arrivals: [UTF8Key: Int64] = [:]
+    /// The timers of a function's waits and timeouts that have fired since the last completed workflow task.
+    private var overdue: [Int64] = []
+    /// The signals, timers and reports of steps since that task.
+    private var newsCount = 0
     /// What a function has last named in a marker. It waits for these whenever it has no open operation.
     private var markedSignals: [String] = []
     private var markedWait: Int64?
@@ -75,11 +79,26 @@ final class TimelineWaits {
         }
     }
 
-    func fire(_ id: Int64) { rows.end(id, as: rows[id]?.isOne(of: .sleep) == true ? .completed : .timedOut) }
+    /// A function's wait or timeout ends only when its code sees the timer.
+    func fire(_ id: Int64) {
+        if timedSignals[id] != nil || rows[id]?.isOne(of: .timeout) == true { return overdue.append(id) }
+        rows.end(id, as: rows[id]?.isOne(of: .sleep) == true ? .completed : .timedOut)
+    }
+
+    /// If the same workflow task has seen something else that can end the entry, no event says which has won.
+    private func endOverdue(_ id: Int64) {
+        let isWait = timedSignals[id] != nil
+        guard isWait ? hasSignalArrived(for: id) : newsCount > 1 else { return rows.end(id, as: .timedOut) }
+        let note = isWait ? "ended by a signal or by the timeout" : "ended by its work or by the timeout"
+        rows.end(id, as: .completed)
+        rows.change(id) { $0.add(note: note) }
+    }
+
+    private func hasSignalArrived(for id: Int64) -> Bool { timedSignals[id].flatMap { arrivals[$0] } ?? 0 > id }
 
     /// The code cancels the timer of a wait or a timeout that has ended in time.
     func cancel(_ id: Int64) {
-        let isReceived = timedSignals[id].flatMap { arrivals[$0] } ?? 0 > id
+        let isReceived = hasSignalArrived(for: id)
         rows.end(id, as: isReceived ? .received : rows[id]?.isOne(of: .timeout) == true ? .completed : .cancelled)
     }
 
@@ -96,7 +115,14 @@ final class TimelineWaits {
         markedSignals = distinct
     }
 
-    func completeTask() { task = (rows.eventID, rows.milliseconds) }
+    func countNews() { newsCount += 1 }
+
+    func completeTask() {
+        for id in overdue { endOverdue(id) }
+        overdue = []
+        newsCount = 0
+        task = (rows.eventID, rows.milliseconds)
+    }
 
     /// All commands of the last workflow task have been read.
     func settleTask() {

@@ -51,10 +51,19 @@ extension RepairPlan {
     }
 
     /// Nil unless a saga has compensated, in the run or in a child.
+    var compensationSummary: String? {
+        var seen: Set<String> = []
+        let names: [String] = items(.compensated).map { "the \($0.kind) \($0.name)" }
+        let distinct = names.filter { seen.insert($0).inserted }
+        guard !distinct.isEmpty else { return nil }
+        let listed = distinct.prefix(3).joined(separator: " and ")
+        return "A saga has compensated with \(listed)\(distinct.count > 3 ? ", and others" : "")."
+    }
+
+    /// The same, with what that means for a repair.
     var compensationNotice: String? {
-        items(.compensated).first.map {
-            "A saga has compensated with the \($0.kind) \($0.name). The new run would count undone steps as done, "
-                + "or repeat them with keys that may be blocked."
+        compensationSummary.map {
+            "\($0) The new run would count undone steps as done, or repeat them with keys that may be blocked."
         }
     }
 
@@ -133,7 +142,7 @@ extension Advice {
     /// - Parameter copy: the verdict on a new start, if a saga has compensated.
     /// - Parameter left: what may still be in effect, which a dismissal must not hide.
     init(on plan: RepairPlan, of run: Execution, copy: RepairPlan?, left: [String]) {
-        let undo = plan.items(.compensated).first.map { "A saga has compensated with the \($0.kind) \($0.name)." }
+        let undo = plan.compensationSummary
         let doubt = undo ?? plan.doubts
         let parent = run.state.parent.map { "First see what has become of its parent '\($0.execution.workflowID)'. " }
         let settle = "\(parent ?? "")Once you have settled it by hand, dismiss it"

@@ -80,7 +80,7 @@ def test_a_run_says_what_to_do_about_a_result_of_the_wrong_type(site):
     await_pause(site, run := site.start("dated"))
     site.command("step", "complete", run.id, "--result", "{}")
     described = wait_for("the diagnosis", lambda: "stuck:" in (text := site.command("workflow", "describe", run.id)) and text)
-    assert 'UnfitResult "the value of ship#1 does not fit' in described and "reset the workflow to before the step" in described
+    assert 'has stalled: UnfitResult "the value of ship#1 does not fit' in described and "reset the workflow to before the step" in described
     site.open_gate("up")
     site.reset(run)
     assert result(run) == 2001

@@ -64,12 +64,36 @@ def test_a_paused_step_continues_by_its_remedy(processes, address, body, kind, r
             await asyncio.to_thread(await_pause, site, run := await work.start(), kind)
             described = await asyncio.to_thread(site.command, "workflow", "describe", run.id)
             assert remedy in described and "raftoral step" in described
+            assert ("its code has a mistake" in described) == ("Deploy the change" in described) == (kind == "UnknownKey")
             fixes.append(remedy)
             await getattr(run, f"{answer}_step")((await run.describe()).steps[-1].pause, even_if_acted=kind == "UnstorableResult")
             return await run.result()
 
     with Site(processes, address, "python") as site:
         assert asyncio.run(main(site)) == 2
+
+
+@needs_raftoral
+def test_the_advice_names_each_compensation(processes, address):
+    app = raftoral.App(uuid.uuid4().hex)
+
+    @app.function
+    async def work(ctx):
+        async with ctx.saga() as saga:
+            for name in "reserve", "charge":
+                await saga.options(name=name, undo=act).step(act)
+            raise raftoral.Failed("declined")
+
+    async def main():
+        async with app.serve(address), asyncio.timeout(PATIENCE):
+            run = await work.start()
+            with pytest.raises(raftoral.RunFailed):
+                await run.result()
+            return run.id
+
+    with Site(processes, address, "python") as site:
+        described = site.command("workflow", "describe", asyncio.run(main()))
+    assert "compensated with the activity undo charge and the activity undo reserve." in described
 
 
 async def passes_a_setting(ctx, is_fixed):

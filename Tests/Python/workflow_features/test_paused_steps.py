@@ -74,6 +74,14 @@ def test_the_job_that_the_status_prints_retries_all_but_single_attempts(shop):
     assert single.activity_task().attempt == 2
 
 
+def test_the_status_says_that_the_worker_of_a_silent_attempt_is_lost(shop):
+    player = shop["silent"]
+    player.run(player.schedule(retry_policy={"maximum_attempts": 1, "non_retryable_error_types": PAUSE}, heartbeat_timeout=SHORT))
+    player.activity_task()
+    wait_for("the pause", lambda: paused(shop))
+    assert "may have acted. Its worker was lost, or has stopped reporting" in table(shop, "workflow", "describe", "silent")
+
+
 def run_printed(side, pattern, *words, **variables):
     """Runs a command that the command `words` prints, as a shell does."""
     [line] = wait_for("the command", lambda: re.findall(rf"\braftoral ({pattern}.*)$", table(side, *words), re.MULTILINE))

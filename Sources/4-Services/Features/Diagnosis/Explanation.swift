@@ -19,6 +19,8 @@ struct Explanation {
     var extent = Extent.firstLine
     /// The child or the other workflow that `wait` names, if this shard knows more than its id.
     var partner: RunTitle?
+    /// The run of `wait` is a durable function's.
+    var isOfFunction = false
     let group: WaitGroup
     let reason: WaitReason
     /// Of one run of the group.
@@ -134,6 +136,12 @@ struct Explanation {
             + (isPolled ? "" : " No worker polls \(queue) now.")
     }
 
+    /// The last failure of a step or an activity.
+    private var failureOfAttempt: String {
+        let loss = group.cause == Self.lostLease ? ". Its worker was lost, or has stopped reporting" : ""
+        return loss + failure(group.cause)
+    }
+
     private var isPinned: Bool { unpolledVersion.map { $0.label.isExactly(group.cause) && !$0.isUnversioned } ?? false }
 
     var summary: String {
@@ -166,23 +174,25 @@ struct Explanation {
                 return "No worker or node with the code of \(type)\(version) is up."
             case Wait.unknownType: return "Unknown workflow type \(type)\(failure())"
             case Wait.timeout: return "The workflow task of \(type) keeps timing out\(failure())"
-            default: return "The \(isSwift ? "code" : "workflow task") of \(type) keeps failing\(failure(group.cause))"
+            default:
+                if isOfFunction, !isSwift { return "\(type) has stalled\(failure(group.cause))" }
+                return "The \(isSwift ? "code" : "workflow task") of \(type) keeps failing\(failure(group.cause))"
             }
-        case .stepPaused where wait?.needsOtherCode == true:
+        case .stepPaused where Self.mistakes.contains(group.cause):
             return "Step \(name) is paused, because its code has a mistake\(failure(group.cause))"
         case .stepBlocked: return "Step \(name) cannot continue, because its worker waits for \(group.cause)."
-        case .stepPaused: return "Step \(name) has used up its attempts, and is paused\(failure(group.cause))"
+        case .stepPaused: return "Step \(name) has used up its attempts, and is paused\(failureOfAttempt)"
         case .stepInDoubt where group.cause == StepPause.unstorableType:
             return "Step \(name) has acted, and is paused\(failure(group.cause))"
         case .stepInDoubt:
-            return "Step \(name) is paused, and its single attempt may have acted\(failure(group.cause))"
+            return "Step \(name) is paused, and its single attempt may have acted\(failureOfAttempt)"
         case .stepOverdue:
             let host = group.cause.isEmpty ? "" : " on \(isOnNode ? "node" : "worker") \(group.cause.inQuotes)"
             return "Step \(name) has timed out, but its body still runs\(host). Its retry or compensation waits for it."
         case .activityFails:
             if group.cause == Wait.notBegun { return "Workers cannot begin step \(name)\(failure())" }
             if group.cause == Wait.unknownType { return "Unknown activity type \(name)\(failure())" }
-            return "\(isSwift ? "Step" : "Activity") \(name) keeps failing\(failure(group.cause))"
+            return "\(isSwift ? "Step" : "Activity") \(name) keeps failing\(failureOfAttempt)"
         case .backlog where areWritesSlow:
             return "The task queue \(queue) has a backlog of \(tasks). Writes are slow, and each task waits for them."
         case .backlog:
@@ -257,7 +267,7 @@ struct Explanation {
                     + start
         case .workflowTaskFails: return remedyForCode
         case .stepBlocked: return wait?.message ?? ""
-        case .stepPaused where wait?.needsOtherCode == true:
+        case .stepPaused where Self.mistakes.contains(group.cause):
             return "The same code would pause again. Deploy the change that the error names, and then retry the step."
         case .stepPaused:
             return
@@ -345,6 +355,10 @@ struct Explanation {
     private static let unfitResult = "UnfitResult"
     /// The error of our SDKs for a call to the cluster, or to the store of large values.
     private static let failedCall = "CallError"
+    /// The types of failure by which our SDKs pause a step for a mistake in its code.
+    private static let mistakes = ["UnknownKey", "ChangedState", "ChangedArgument", "TransactionalStep"]
+    /// The cause of an attempt whose worker has not renewed its lease.
+    private static let lostLease = "heartbeat timeout"
 
     /// The record that Swift code has not asked for is the marker of a patch.
     private var lacksPatch: Bool { isSwift && wait?.message.includes("\"\(SDKName.reservedPrefix)patch/") == true }
@@ -367,7 +381,7 @@ struct Explanation {
         case Wait.unknownMethod, Wait.unfitInput:
             "Deploy code that can take them, or roll back. If the caller has made a mistake, cancel them."
         case Wait.unfitSignal:
-            "Deploy code that can take the signal. To drop it instead, use the command in the description of each run."
+            "Deploy the code that the signal needs. Discard the signal only if it is a mistake."
         case Wait.unfitState:
             "Deploy code that can read the stored state, or roll back. If the state is wrong, use 'raftoral object correct'."
         case Wait.timeout: "Look for workflow code that blocks, and check the workers' logs."

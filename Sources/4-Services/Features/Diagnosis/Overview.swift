@@ -102,7 +102,8 @@ extension WaitSurvey {
         var run: Execution?
         if let oldest = entries[0].oldest { run = try self.run(oldest.run) }
         let wait = run?.wait(awaitedMessage: nil)
-        let explanation = Explanation(group, reason, wait, self)
+        var explanation = Explanation(group, reason, wait, self)
+        explanation.isOfFunction = run?.sdk.isOfFunction == true
         let hasManyNames = entries[0].selection == .allNames
         let hasOtherNames =
             reason == .stepPaused

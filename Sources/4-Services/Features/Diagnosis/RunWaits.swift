@@ -49,6 +49,7 @@ extension WaitSurvey {
         let reason = reasons[group.id] ?? WaitReason(wait.kind)
         var explanation = Explanation(group, reason, wait, self)
         explanation.extent = extent
+        explanation.isOfFunction = run.sdk.isOfFunction
         if wait.kind == .child, RunTitle(workflowID: wait.name).object != nil,
             let index = try reader.index(of: .newest(run.state.namespace, UTF8Key(wait.name))),
             let call = try self.run(index)

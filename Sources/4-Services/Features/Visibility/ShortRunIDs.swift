@@ -30,7 +30,7 @@ extension RunSearch {
             else { continue }
             for case .text(let text) in values where RunID(text) != nil {
                 return .invalid(
-                    "in a spread namespace, \(column.rawValue) takes the UUID of a run: 'raftoral workflow show \(text)' has it"
+                    "in a spread namespace, \(column.rawValue) takes the UUID of a run: 'raftoral workflow describe ID --run \(text)' has it"
                 )
             }
         }

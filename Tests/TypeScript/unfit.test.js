@@ -29,7 +29,7 @@ async function stuck() {
   await deployed(run, paying("number"));
   run.signal("paid", "wallet");
   run.add("timerFired", { startedEventId: run.openTimers()[0].id });
-  match(await deployed(run, paying("number")), /raftoral workflow discard \S+ paid --through 6`.*other type/);
+  match(await deployed(run, paying("number")), /other type.*raftoral workflow discard \S+ paid --through 6`$/);
   return run;
 }
 
@@ -95,7 +95,7 @@ test("the call of a new method waits for a worker that has it", async () => {
     run.deploy(app);
     return run.task();
   };
-  match((await performed("release")).stall.message, /waits for a worker .* no method 'expire'/);
+  match((await performed("release")).stall.message, /no method 'expire'.* waits for a worker/);
   await performed("expire");
   equal(outcome(run), "expire");
 });

@@ -94,7 +94,7 @@ def test_the_check_tells_whether_a_deploy_ends_a_stall(site):
     run.signal("packed", "now")
     site.stall(run)
     code, said = check(site, change="signal")
-    assert code == 3 and "a signal waits for code that can take it" in said, said
+    assert code == 3 and "It waits for code that can take it" in said, said
     assert check(site)[0] == 0 and site.effects() == ["Thanks"]
 
 

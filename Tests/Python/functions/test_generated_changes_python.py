@@ -179,7 +179,7 @@ def deploy(chance, history, seen, old, new, folder):
         return True
     assert not judge(seen, replayed) or is_pure(seen, replayed)
     seen, error = advance(chance, history, new, replayed, chance.randint(1, 4))
-    is_unfit = isinstance(error, ValueError) or "a signal waits for code" in str(error)
+    is_unfit = isinstance(error, ValueError) or "raftoral workflow discard" in str(error)
     assert error is None or is_unfit, "code that has fitted once can only meet an unfit result or signal"
     if not history.is_closed:
         with Decider(old) as decider:

@@ -34,6 +34,11 @@ def stuck():
     return history
 
 
+def test_the_error_has_the_cause_and_then_the_command(stuck):
+    error = str(decide(stuck, paying(int)))
+    assert error.startswith("the signal 'paid' does not fit") and error.endswith("paid --through 6`")
+
+
 def test_new_code_takes_the_signal_although_the_timer_has_fired(stuck):
     assert decide(stuck, paying(str)) is None and outcome(stuck) == "wallet"
 

@@ -20,6 +20,8 @@ from .loop import Future
 from .state import RunState, changed, marker
 
 NOTHING: Any = object()
+# In characters. The node keeps only the start of a stall's message, which must have the command that follows the reason.
+_REASON_LENGTH_MAX = 400
 # Within the approval of an agent's call: the names of the signals for which it has waited.
 awaited_names: contextvars.ContextVar[list[str] | None] = contextvars.ContextVar("awaited_names", default=None)
 
@@ -115,8 +117,9 @@ class Signals:
         if stuck := self.find_stuck(run):
             name, signal_id, reason = stuck
             discard = shell_words("raftoral", "workflow", "discard", run.workflow_id, name, "--through", str(max(signal_id, 1)))
-            remedy = f"a signal waits for code that can take it: deploy that, or run `{discard}`"
-            error = quoting(Unfit(f"{remedy}. Now {reason}"), f"{remedy}. Now {readable_text(reason)}")
+            remedy = f"It waits for code that can take it, or for `{discard}`"
+            whole, readable = (f"{text[:_REASON_LENGTH_MAX]}. {remedy}" for text in (str(reason), readable_text(reason)))
+            error = quoting(Unfit(whole), readable)
             run.stall(stalling_as(error, "UnfitSignal", name))
 
     def fire(self, run: RunState, timer: Callable[[], None]) -> None:

@@ -16,6 +16,9 @@ import type { Wait } from "./operations";
 import type { Seen } from "./seen";
 import type { RunState } from "./state";
 
+/** In characters. The node keeps only the start of a stall's message, which must have the command that follows the reason. */
+const REASON_LENGTH_MAX = 400;
+
 interface Arrival {
   name: string;
   /** The id of its event, or -1, -2… if the former run has passed it on. */
@@ -72,8 +75,9 @@ export class Signals {
     const [arrival, reason] = this.findStuck() ?? [];
     if (!arrival) return;
     const words = [this.run.workflowId, arrival.name, "--through", String(Math.max(arrival.id, 1))].map(shellWord).join(" ");
-    const remedy = `a signal waits for code that can take it: deploy that, or run \`raftoral workflow discard ${words}\``;
-    this.run.refuse(`${remedy}. Now ${reason?.message}`, `${remedy}. Now ${readableText(reason)}`, "UnfitSignal", arrival.name);
+    const remedy = `It waits for code that can take it, or for \`raftoral workflow discard ${words}\``;
+    const message = (text = "") => `${text.slice(0, REASON_LENGTH_MAX)}. ${remedy}`;
+    this.run.refuse(message(reason?.message), message(readableText(reason)), "UnfitSignal", arrival.name);
   }
 
   /** A timeout would say that no signal has come. */

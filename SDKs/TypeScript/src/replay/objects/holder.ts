@@ -83,9 +83,9 @@ export class Holder {
   /** It stalls the call, because another worker may have the code. */
   private refusal(cause: string, method: string, reason: string, readable = reason): Error {
     const remedy = this.run.isReplaying
-      ? "the call has begun with other code, so restore that"
-      : "the call waits for a worker that can take it: deploy one, or cancel the call if it is a mistake";
-    return stallingAs(quoting(new UsageError(`${remedy}. Now ${reason}`), `${remedy}. Now ${readable}`), cause, method);
+      ? "The call has begun with other code, so restore that"
+      : "The call waits for a worker that can take it: deploy one, or cancel the call if it is a mistake";
+    return stallingAs(quoting(new UsageError(`${reason}. ${remedy}`), `${readable}. ${remedy}`), cause, method);
   }
 
   clear(): void {

@@ -21,7 +21,7 @@ def site(processes, address, language):
 
 def test_a_timeout_compensates_the_run_and_its_awaited_child(site):
     run = site.start("waits", True, timeout=2)
-    assert failure(run).type == "TimedOut"
+    assert failure(run).type == "TimedOut" and str(failure(run)).count("TimedOut") == 1
     ledger = [(entry["id"].removeprefix(run.id), entry["what"]) for entry in site.ledger()]
     assert ledger == [("", "charge"), ("-child", "charge"), ("-child", "refund"), ("", "refund")]
 

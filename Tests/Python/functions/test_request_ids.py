@@ -56,7 +56,7 @@ def test_a_start_is_compared_with_the_first_whichever_sdk_has_sent_that(callers,
         assert start(caller, EQUAL | more) == player.name
         for arguments in [OTHER | more], [FIRST | more, 1], []:
             refusal = start(caller, *arguments)
-            assert refusal.startswith(f"{REFUSED} {player.name}: ") and f"workflow show {player.name}" in refusal and "ada" not in refusal
+            assert refusal.startswith(f"{REFUSED} {player.name}: ") and f"workflow describe {player.name}" in refusal and "ada" not in refusal
         if is_open:
             assert start(caller, OTHER, reuse=True).startswith(REFUSED)
             assert start(caller, OTHER, signal=["go", 1]) == player.name

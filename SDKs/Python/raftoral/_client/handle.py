@@ -88,7 +88,7 @@ class Handle(Generic[R_co]):
             return last.workflow_execution_completed_event_attributes.result
         failure = last.workflow_execution_failed_event_attributes.failure
         if kind := _ENDINGS.get(last.event_type):
-            failure = ending(kind, last.workflow_execution_terminated_event_attributes.reason or f"the run has no result: {kind}")
+            failure = ending(kind, last.workflow_execution_terminated_event_attributes.reason or "the run has no result")
         raise error_of(RunFailed, self.id, failure, self._rules)
 
     async def _info(self) -> pb.WorkflowExecutionInfo:

@@ -104,7 +104,7 @@ async def join(client: Client, function: Target, workflow_id: str, run_id: str, 
     if difference:
         raise IdInUse(
             f"the id {workflow_id!r} belongs to a {'call' if function._callee else 'run'} that began with {difference}: choose another "
-            f"id, or get that one with handle(id). `raftoral workflow show {shell_word(workflow_id)}` shows it", workflow_id,
+            f"id, or get that one with handle(id). `raftoral workflow describe {shell_word(workflow_id)}` shows it", workflow_id,
         ) from None  # fmt: skip
     return run.execution.run_id if run else run_id
 
@@ -127,5 +127,5 @@ async def check_repetition(client: Client, function: Target, workflow_id: str, i
         difference = f"the {kind} '{first_name}'{' with another value' if first_name == name else ''}"
     raise IdInUse(
         f"the id {id!r} belongs to {difference}: choose another id for '{name}'. "
-        f"`raftoral workflow show {shell_word(workflow_id)} --run-id {run_id}` shows the first as event {event_id}", id,
+        f"`raftoral workflow history {shell_word(workflow_id)} --run-id {run_id}` shows the first as event {event_id}", id,
     ) from None  # fmt: skip

@@ -103,7 +103,7 @@ export class RunHandle implements Handle<unknown> {
     if (last.eventType === api.EventType.WORKFLOW_EXECUTION_COMPLETED)
       return this.#rules.unpack(last.workflowExecutionCompletedEventAttributes.result);
     const type = ENDINGS[last.eventType];
-    const reason = last.workflowExecutionTerminatedEventAttributes.reason || `the run has no result: ${type}`;
+    const reason = last.workflowExecutionTerminatedEventAttributes.reason || "the run has no result";
     const failure = type ? ending(type, reason) : last.workflowExecutionFailedEventAttributes.failure;
     throw errorOf(RunFailed, this.id, failure, this.#rules);
   }

@@ -77,7 +77,7 @@ export async function join(client: Client, wanted: Wanted, id: string, runId: st
   if (!difference) return run?.execution.runId ?? runId;
   const problem = `the id '${id}' belongs to a ${wanted.method ? "call" : "run"} that began with ${difference}`;
   throw new IdInUse(
-    `${problem}: choose another id, or get that one with handle(id). \`raftoral workflow show ${shellWord(id)}\` shows it`,
+    `${problem}: choose another id, or get that one with handle(id). \`raftoral workflow describe ${shellWord(id)}\` shows it`,
     id,
   );
 }
@@ -108,6 +108,6 @@ export async function checkRepetition(
     if (firstName === name && isDeepStrictEqual(valuesOf(await client.decoded(first)), valuesOf(input))) return runId;
     difference = `the ${kind} '${firstName}'${firstName === name ? " with another value" : ""}`;
   }
-  const command = `\`raftoral workflow show ${shellWord(workflowId)} --run-id ${runId}\` shows the first as event ${eventId}`;
+  const command = `\`raftoral workflow history ${shellWord(workflowId)} --run-id ${runId}\` shows the first as event ${eventId}`;
   throw new IdInUse(`the id '${id}' belongs to ${difference}: choose another id for '${name}'. ${command}`, id);
 }

@@ -17,7 +17,7 @@ final class PresenceTests: XCTestCase {
         cluster.run()
 
         let presence = RemoteRuntime.Presence()
-        presence.entries.withLock { $0 = [.init(sign: .init(), occupant: { occupant.takeSeen() })] }
+        presence.entries.withLock { $0 = [.init(sign: .init(key: .init()), occupant: { occupant.takeSeen() })] }
         XCTAssertEqual(presence.loopOccupant?.steps, ["look"])
         XCTAssertNil(presence.loopOccupant)
     }

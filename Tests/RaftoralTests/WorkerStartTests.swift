@@ -91,6 +91,19 @@ final class WorkerStartTests: LoopTestCase {
         }
     }
 
+    func test_aWorkerStopsWhileItWaitsForItsDeclarations() throws {
+        let silent = try silentAddress(on: loop)
+        try onLoop {
+            var registry = WorkflowRegistry()
+            registry.app = "mails"
+            registry.register(Self.double)
+            registry.declare(StepQueue("mail", limit: 1))
+            let worker = try WorkflowWorker(WorkerConfiguration(peers: [silent]), registry: registry, log: .silent)
+            worker.stop()
+            try await worker.serve()
+        }
+    }
+
     func test_aServerWithoutTheServiceCountsAsAnOldCluster() throws {
         let loop = loop
         try onLoop {

@@ -197,6 +197,8 @@ package final class RemoteRuntime {
 
     private func close() {
         guard case .finishing(let deadline) = phase else { return }
+        // It is still waiting for its declarations.
+        if sessions.isEmpty { return abandon() }
         deadline.cancel()
         phase = .closing
         if heldRunCount > 0 {

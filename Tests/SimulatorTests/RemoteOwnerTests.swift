@@ -45,6 +45,11 @@ final class RemoteOwnerTests: XCTestCase {
         XCTAssertNil(counts[.repeatedAttempts])
     }
 
+    func testAStreamThatIsOpenDuringAHalvingKeepsItsValues() throws {
+        let errands = (1...12).map { "\(200 + $0) \($0)00 startErrand 1 streamingStep awaitedSignal streamingStep\n" }
+        XCTAssertEqual(try counts(errands.joined() + "1 1200 split halving toTheEnd plain")[.splits], 1)
+    }
+
     func testOnlyThePoisonousRunStalls() throws {
         for (shards, workers, trap) in [(1, 1, "trapInStep"), (1, 3, "trapInCode"), (2, 1, "trapInStep")] {
             let counts = try counts(shards: shards, workers: workers, "1 300 startPoison 1 \(trap)")

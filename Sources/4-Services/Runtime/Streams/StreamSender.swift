@@ -25,8 +25,9 @@ final class StreamSender {
     fileprivate init(_ stream: StepStream, of execution: RunExecution) {
         self.stream = stream
         self.execution = execution
-        execution.runtime.lastStreamSerial += 1
-        serial = execution.runtime.lastStreamSerial
+        // A split gives a run to another runtime of this process, in the same epoch. Only the clock is common to both.
+        serial = max(execution.runtime.lastStreamSerial + 1, execution.runtime.clock.now / .milliseconds(1) * 1_000)
+        execution.runtime.lastStreamSerial = serial
     }
 
     func advance() {

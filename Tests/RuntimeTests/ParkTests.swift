@@ -49,4 +49,22 @@ final class ParkTests: XCTestCase {
         cluster.loop.run()
         guard case .end? = cluster.inbox.first?.command else { return XCTFail("the code has not reacted") }
     }
+
+    func testARunWithoutCodeThatLeavesTheMemoryBeforeARetryIsStillCancelled() throws {
+        let cluster = TestCluster(nodeCount: 1, registry: WorkflowRegistry())
+        let runs = EngineRuns(cluster[1].machine)
+        cluster[1].runtime?.replace(runs)
+        let run = try cluster.startRun("absent")
+        cluster.fault = { _ in .overloaded("busy") }
+        cluster.cancel()
+        cluster.loop.run()
+        XCTAssertTrue(cluster.commitOne())
+        cluster.fault = nil
+        runs.evicted = [run]
+        cluster.run()
+        XCTAssertEqual(try cluster.run(run).status, .running)
+        runs.fetches.popLast()?()
+        cluster.run()
+        XCTAssertEqual(try cluster.run(run).status, .cancelled)
+    }
 }

@@ -59,8 +59,6 @@ public final class WorkflowRuntime {
     /// The same for executions that a snapshot has ended during a step, in the same epoch.
     private var interrupted: [RunID: LogIndex] = [:]
     private var isFetching = false
-    /// For the cancelled runs without code whose end has not reached the log.
-    private var endRetries: [RunID: any ScheduledTimer] = [:]
 
     /// Hears of what only this node can tell: why a run does not advance here.
     public var onMessage: ((RunID, String) -> Void)?
@@ -353,14 +351,17 @@ public final class WorkflowRuntime {
         let end = Command.End(
             run: id, epoch: run.epoch, status: .cancelled, result: nil,
             failure: run.cancelReason.isEmpty ? "" : bounded(run.cancelReason), next: nil, isFinal: false)
-        submit(.end(end)) { [weak self] outcome in
-            if outcome.kind == .applied { return }
-            guard let self, !isStopped else { return }
-            endRetries[id] = clock.schedule(after: proposalBackoff(failures: .max)) { [weak self] in
-                self?.endRetries[id] = nil
-                self?.handle([.execute(id)])
-            }
-        }
+        submit(.end(end)) { [weak self] in if $0.kind != .applied { self?.reconcileLater(id) } }
+    }
+
+    func reconcileLater(_ id: RunID) {
+        _ = clock.schedule(after: proposalBackoff(failures: .max)) { [weak self] in self?.reconcileOnceFetched(id) }
+    }
+
+    /// A run that has left the memory would count as gone, and wait for ever.
+    private func reconcileOnceFetched(_ id: RunID) {
+        guard !isStopped, runs.needsFetch(id) else { return handle([.execute(id)]) }
+        runs.fetch([id]) { [weak self] in self?.reconcileOnceFetched(id) }
     }
 
     /// Other code comes only with another owner or incarnation.

@@ -142,9 +142,7 @@ extension WorkflowRuntime {
                 run: run.id, epoch: run.epoch, position: position, kind: .step, key: step.name,
                 slot: StepSlot(number: slot.number &+ 1))
             propose(.checkpoint(checkpoint)) { [weak self, id = run.id] outcome in
-                guard let self, outcome.kind == .again else { return }
-                _ = clock.schedule(after: proposalBackoff(failures: .max)) { [weak self] in self?.handle([.execute(id)])
-                }
+                if outcome.kind == .again { self?.reconcileLater(id) }
             }
         }
     }

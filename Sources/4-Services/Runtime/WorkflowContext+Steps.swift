@@ -49,7 +49,7 @@ extension WorkflowContext {
     ) async throws -> Output {
         try await step(
             .step(name, id: id?.description, isReadOnly: isReadOnly), timeout, retry, queue, executor,
-            encoding { _ in try await body() })
+            encodingWithoutKey(body))
     }
 
     /// As `step(_:id:timeout:retry:isReadOnly:queue:on:_:)`, for bodies without a result.
@@ -75,7 +75,7 @@ extension WorkflowContext {
     ) async throws {
         let _: Nothing = try await step(
             .step(name, id: id?.description, isReadOnly: isReadOnly), timeout, retry, queue, executor,
-            withNullResult { _ in try await body() })
+            withoutKeyAndResult(body))
     }
 
     /// `bind` is for a bound step and `undoneKey` for its compensation, as in `record(of:)`.
@@ -102,6 +102,12 @@ extension WorkflowContext {
     func encoding(_ body: @escaping @Sendable (StepToken) async throws -> some Codable & Sendable) -> StepBody {
         { [values] in try values.encode(result: try await body($0.key)) }
     }
+
+    /// Saves writing the text of a key that nobody reads.
+    private func encodingWithoutKey(_ body: @escaping @Sendable () async throws -> some Codable & Sendable) -> StepBody
+    {
+        { [values] _ in try values.encode(result: try await body()) }
+    }
 }
 
 typealias StepBody = @Sendable (StepAttempt) async throws -> Payload
@@ -109,6 +115,13 @@ typealias StepBody = @Sendable (StepAttempt) async throws -> Payload
 func withNullResult(_ body: @escaping @Sendable (StepToken) async throws -> Void) -> StepBody {
     {
         try await body($0.key)
+        return .null
+    }
+}
+
+private func withoutKeyAndResult(_ body: @escaping @Sendable () async throws -> Void) -> StepBody {
+    { _ in
+        try await body()
         return .null
     }
 }

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import RaftoralBase
 
 /// Finds where a value and its decoded copy differ. The types of Swift and Foundation decide by `==`. Others are also compared by their
 /// stored properties, because their `==` may compare only ids.
@@ -6,9 +7,11 @@ package struct ValueDifference {
     private static let libraryModules: Set<Substring> = [
         "Swift", "Foundation", "FoundationEssentials", "FoundationInternationalization",
     ]
+    private static let lock = Lock()
+    // Guarded by the lock. It has an entry for each type of the program that was compared.
+    nonisolated(unsafe) private static var isOfLibrary: [ObjectIdentifier: Bool] = [:]
 
     private let trustsEquality: Bool
-    private var isOfLibrary: [ObjectIdentifier: Bool] = [:]
     /// Objects whose comparison has begun, so that a cycle ends.
     private var visited: Set<[ObjectIdentifier]> = []
 
@@ -22,12 +25,12 @@ package struct ValueDifference {
     private init(trustsEquality: Bool) { self.trustsEquality = trustsEquality }
 
     /// Whether `==` sees all that the type has. For a generic type, that depends on its arguments, too.
-    private mutating func trustsEquality(of type: Any.Type) -> Bool {
+    private func trustsEquality(of type: Any.Type) -> Bool {
         if trustsEquality || type == Int.self || type == String.self || type == Bool.self { return true }
-        if let known = isOfLibrary[ObjectIdentifier(type)] { return known }
+        if let known = Self.lock.withLock({ Self.isOfLibrary[ObjectIdentifier(type)] }) { return known }
         let names = String(reflecting: type).split { "<>, ".contains($0) }
         let answer = names.allSatisfy { Self.libraryModules.contains($0.prefix { $0 != "." }) }
-        isOfLibrary[ObjectIdentifier(type)] = answer
+        Self.lock.withLock { Self.isOfLibrary[ObjectIdentifier(type)] = answer }
         return answer
     }
 

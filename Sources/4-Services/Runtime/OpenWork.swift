@@ -72,7 +72,7 @@ extension RunExecution {
     // MARK: - Continue-as-new
 
     /// The next run has its input, so the code receives nothing more: what it did with a message would be lost.
-    var isContinuing: Bool { openWork.next != nil && run.cancelIndex == 0 }
+    var isContinuing: Bool { if case .some = openWork.next { run.cancelIndex == 0 } else { false } }
 
     /// Ends the run when its open steps have their records. Returns when it has, or when a cancellation has come first.
     func continueAsNew(_ next: NextRun) async {

@@ -66,7 +66,7 @@ extension RunExecution {
         defer {
             openBodyCount -= 1
             // Only in a run without marks does such a step end without a record.
-            if series.hasSlot, claim.marks == nil { giveBackSlot(of: &series) }
+            if series.hasSlot, !claim.hasMarks { giveBackSlot(of: &series) }
             if isReported, Task.isCancelled, isRunning { report(nil, at: claim.position) }
         }
         while true {
@@ -80,7 +80,7 @@ extension RunExecution {
                     return StepOutcome(value: value, attempt: series.token.attempt)
                 }
                 let excess = excess(of: value, "result")
-                if claim.marks != nil, isStep || calls.hasStrictRules { throw UnstorableValue(excess) }
+                if claim.hasMarks, isStep || calls.hasStrictRules { throw UnstorableValue(excess) }
                 return StepOutcome(failure: excess, attempt: series.token.attempt)
             } catch is AttemptPostponed {
                 giveBackSlot(of: &series)
@@ -128,7 +128,7 @@ extension RunExecution {
             token: StepAttempt(
                 keys: StepKeys(run), keyNumber: claim.marks?.keyNumber ?? 0, position: claim.position, epoch: epoch,
                 attempt: formerCount + 1))
-        guard isStep, claim.marks != nil else {
+        guard isStep, claim.hasMarks else {
             series.claim.mayHaveBegun = false
             series.claim.needsAnnouncement = false
             return series

@@ -32,7 +32,7 @@ extension RunExecution {
         var claim = first
         let position = claim.position
         func submit(_ outcome: StepOutcome) {
-            var marks = claim.marks == nil ? nil : run.openSteps[position]?.call ?? claim.marks
+            var marks = claim.hasMarks ? run.openSteps[position]?.call ?? claim.marks : nil
             marks?.traits.formUnion(calls.traits)
             if outcome.wasCancelled { marks?.traits.insert(.wasCancelled) }
             let stream = streamSenders[position]
@@ -54,7 +54,7 @@ extension RunExecution {
                 let isInDoubt = [StepPause.unstorableType, StepPause.interruptedType, StepPause.restoredType].contains {
                     $0 == errorType
                 }
-                if isInDoubt, !isBound, claim.marks != nil { claim.mayHaveBegun = true }
+                if isInDoubt, !isBound, claim.hasMarks { claim.mayHaveBegun = true }
                 guard try await waitForRetry(of: claim, after: last.attempt) else {
                     last.wasCancelled = Task.isCancelled
                     return isRecorded(position) ? () : submit(last)

@@ -172,7 +172,7 @@ final class LocalGroup: Group, RoutedGroup {
         if node.phase == .stopped { return .shuttingDown }
         // Appended, it could never be replicated, and nothing behind it either.
         if byteCount > byteCountMax { return .tooLarge(byteCount: byteCount, byteCountMax: byteCountMax) }
-        if raft.damage != nil { return .notConfirmed(raft.damageReason) }
+        if raft.isDamaged { return .notConfirmed(raft.damageReason) }
         if let reason = floor(against: payload[...]) { return .notConfirmed(reason) }
         if let refusal = disk.refusal(ofByteCount: byteCount, in: raft), !disk.mayUseReserve(payload[...], in: raft) {
             return refusal
@@ -202,7 +202,7 @@ final class LocalGroup: Group, RoutedGroup {
     func readBarrier(completion answer: @escaping CallerAnswer.Completion) {
         let completion = measured(commandByteCount: nil, answer)
         guard node.phase != .stopped else { return completion(.failure(.shuttingDown)) }
-        if raft.damage != nil { return completion(.failure(.notConfirmed(raft.damageReason))) }
+        if raft.isDamaged { return completion(.failure(.notConfirmed(raft.damageReason))) }
         if raft.injectedBugs.contains(.readsWithoutBarrier) { return completion(.success(())) }
         guard raft.reads.count < node.limits.node.pendingReadCountMax else {
             let reason = "node \(node.id) has \(raft.reads.count) reads waiting: try again later"

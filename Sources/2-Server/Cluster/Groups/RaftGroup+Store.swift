@@ -40,6 +40,9 @@ extension RaftGroup {
                 || unappliedByteCount >= limits.node.unstoredByteCountMax)
     }
 
+    /// Each entry asks, and a comparison with nil would copy the error.
+    var isDamaged: Bool { if case .some = damage { true } else { false } }
+
     var damageReason: String { "node \(core.id) is replacing its damaged state store of group \(id)" }
 
     /// Applying continues.

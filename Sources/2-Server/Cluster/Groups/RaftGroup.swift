@@ -304,7 +304,7 @@ final class RaftGroup {
         }
         // A snapshot that the core has taken has replaced the configuration, and is about to replace these entries.
         while incoming == nil, let message = unapplied.first, apply(message, &output) { unapplied.removeFirst() }
-        for completion in reads.takeReady(applied: damage == nil ? appliedIndex : 0) {
+        for completion in reads.takeReady(applied: isDamaged ? 0 : appliedIndex) {
             output.answers.append(CallerAnswer(completion, .success(())))
         }
         updateLeader(now: now)
@@ -374,7 +374,7 @@ final class RaftGroup {
             output.configurationChanged = true
             return true
         }
-        guard damage == nil, let (payload, applied, isOwn) = open(entry) else { return true }
+        guard !isDamaged, let (payload, applied, isOwn) = open(entry) else { return true }
         guard applied.logMilliseconds <= cutMilliseconds else {
             isAtCut = true
             return false

@@ -123,6 +123,9 @@ struct Claim {
     var mayHaveBegun = false
     /// A replay could not tell this step from another one, unless the cluster knows of it before it begins.
     var needsAnnouncement = false
+
+    /// A comparison with nil would copy them.
+    var hasMarks: Bool { if case .some = marks { true } else { false } }
 }
 
 /// Ends an execution, in a way that its code cannot catch.

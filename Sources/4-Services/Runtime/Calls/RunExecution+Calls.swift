@@ -11,10 +11,10 @@ extension RunExecution {
         do { claim = try calls.claim(call, by: branch) } catch { throw stall(error) }
         try requireRoom(for: claim, call.kind)
         claim.mayHaveBegun =
-            claim.marks != nil && (mayHaveReceived(deliveredIndex) || run.openSteps[claim.position] != nil)
+            claim.hasMarks && (mayHaveReceived(deliveredIndex) || run.openSteps[claim.position] != nil)
         branch.isInCall = true
         didBegin(call.kind, at: claim.position)
-        if hasSagas, claim.marks != nil, let saga = WorkflowSaga.undone ?? WorkflowSaga.current {
+        if hasSagas, claim.hasMarks, let saga = WorkflowSaga.undone ?? WorkflowSaga.current {
             if !call.isCompensation { saga.didCall(call, in: branch) }
             // In another order, a loop could end before it reaches the step again, and nothing would undo it.
             if call.isCompensation ? !saga.subjects.isEmpty : call.hasID { claim.needsAnnouncement = true }

@@ -100,11 +100,11 @@ extension WorkflowContext {
         let claim = try execution.open(call, in: branch)
         defer { execution.endCall(at: claim.position, in: branch) }
         // Its effect may exist, and a saga can only undo what the code has heard of.
-        let outlastsTask = bind != nil || (call.kind == .step || call.kind == .answer) && claim.marks != nil
+        let outlastsTask = bind != nil || (call.kind == .step || call.kind == .answer) && claim.hasMarks
         try await execution.calls.gate?.pass(claim.position, outlastsTask: outlastsTask)
         bind?(StepKeys(execution.run)[claim.position, number: claim.marks?.keyNumber ?? 0])
         if !execution.isRecorded(claim.position) {
-            if claim.marks == nil, !outlastsTask { try await execution.waitInGap(at: claim.position) }
+            if !claim.hasMarks, !outlastsTask { try await execution.waitInGap(at: claim.position) }
             // An answer has no body, so only its command waits.
             if !execution.markers.areRecorded, call.kind != .answer {
                 try await execution.waitForMarkers(outlastsTask: outlastsTask)

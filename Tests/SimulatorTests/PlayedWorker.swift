@@ -15,6 +15,7 @@ final class PlayedWorker {
     private(set) var answerByteCountMax = 0
     private(set) var trial: UInt64 = 0
     private(set) var leaseCount = 0
+    private(set) var lastSequence: UInt64 = 0
     /// What has ended its stream.
     private(set) var failure: GRPCStatus?
     private var outcomes: [UInt64: ProposalOutcome] = [:]
@@ -115,6 +116,7 @@ final class PlayedWorker {
         deltas += answer.deltas
         for delta in answer.deltas { if let head = delta.head { epochs[delta.run] = head.epoch } }
         for outcome in answer.outcomes { outcomes[outcome.number] = outcome }
+        lastSequence = answer.sequence
         if answer.sequence > 0 { trial = answer.trial }
         recalled += answer.recalledRunIDs
     }

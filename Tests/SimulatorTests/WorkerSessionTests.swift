@@ -208,6 +208,13 @@ final class WorkerLevelTests: ClusterWithWorkers {
 }
 
 final class WorkerSessionTests: ClusterWithWorkers {
+    func testAnAnswerWithoutNewsShowsThatAnEarlierOneIsLost() throws {
+        let idle = try worker("a").open()
+        let (sequence, leaseCount) = (idle.lastSequence, idle.leaseCount)
+        waitUntil("the worker has a further lease") { idle.leaseCount > leaseCount }
+        XCTAssertGreaterThan(idle.lastSequence, sequence)
+    }
+
     func testIdleWorkersKeepTheirLeasesWithoutEntries() throws {
         let idle = try worker("a").open()
         letTimePass(.seconds(2))

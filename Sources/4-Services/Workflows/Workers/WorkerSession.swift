@@ -191,11 +191,7 @@ final class WorkerSession {
     func send() {
         guard let poll = stream?.poll else { return }
         var response = ExchangeRunsResponse()
-        if !poll.call.isCancelled, !poll.call.isCongested, fill(&response) {
-            stream?.sequence += 1
-            response.sequence = stream?.sequence ?? 0
-            return answer(response)
-        }
+        if !poll.call.isCancelled, !poll.call.isCongested, fill(&response) { return answer(response) }
         let now = clock.continuousNow
         // The cluster's own lease may allow far less than the worker's. So an answer is due when it doubles what the worker has left.
         let (granted, possible) = (max(now, stream?.leaseEnd ?? 0) - now, max(now, leaseEnd(of: poll.arrival)) - now)
@@ -211,6 +207,12 @@ final class WorkerSession {
     private func answer(_ news: ExchangeRunsResponse) {
         guard let (call, arrival) = stream?.poll.take() else { return }
         var response = news
+        // A node that forwards the call may repeat it, and drop the first answer. So those without news count, too, and show the gap.
+        if let trial = stream?.trial {
+            stream?.sequence += 1
+            response.sequence = stream?.sequence ?? 0
+            response.trial = trial
+        }
         let end = leaseEnd(of: arrival)
         response.leaseMilliseconds = UInt32(clamping: (end - min(end, arrival)) / .milliseconds(1))
         stream?.leaseEnd = end

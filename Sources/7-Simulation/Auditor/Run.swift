@@ -106,6 +106,17 @@ package struct Run {
         origin = Origin(baseRunID: "", reason: "", eventID: event.eventID, time: time)
     }
 
+    /// A clock that has jumped back puts that time among the copied events. Those have the log indexes of a run that ended earlier.
+    fileprivate func withOriginBehindCopies(of others: [Run]) -> Run {
+        guard isOfSwift, let origin else { return self }
+        let earlier = others.filter { $0.end?.taskID ?? .max < end?.taskID ?? .max }
+        let copyCount = earlier.map { zip($0.events, events).prefix { $0.taskID == $1.taskID }.count }.max() ?? 0
+        guard copyCount >= origin.eventID, let event = events.dropFirst(copyCount).first else { return self }
+        var run = self
+        run.origin = Origin(baseRunID: "", reason: "", eventID: event.eventID, time: event.time)
+        return run
+    }
+
     package var name: String { "run \(runID) of \(workflowID)" }
     /// The first word of its input says which call, parent or schedule has begun its chain.
     var tag: String { Self.tag(inInput: start.input) }

@@ -30,7 +30,7 @@ extension RandomValues {
     /// What no message is valid without, or is written even when it is empty.
     private static let alwaysSet = [
         "run_id", "status", "summary", "metadata", "conf_state", "input", "value", "instance", "limit", "cluster",
-        "report", "node", "roster", "newest", "member", "peer",
+        "report", "node", "roster", "newest", "member", "peer", "key", "limits",
     ]
     /// What is text on the wire and has a form.
     private static let texts = [

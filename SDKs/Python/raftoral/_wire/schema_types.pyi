@@ -2311,6 +2311,18 @@ class GetWorkflowExecutionHistoryResponse(_Base):
     propagated_nexus_serialization_context: Final[PropagatedSerializationContext]
     def __init__(self, *, history: History | _Fields | None = ..., raw_history: Iterable[DataBlob | _Fields] | None = ..., next_page_token: bytes | None = ..., archived: bool | None = ..., propagated_nexus_serialization_context: PropagatedSerializationContext | _Fields | None = ...) -> None: ...
 
+class GetWorkflowExecutionHistoryReverseRequest(_Base):
+    namespace: str
+    execution: Final[WorkflowExecution]
+    maximum_page_size: int
+    next_page_token: bytes
+    def __init__(self, *, namespace: str | None = ..., execution: WorkflowExecution | _Fields | None = ..., maximum_page_size: int | None = ..., next_page_token: bytes | None = ...) -> None: ...
+
+class GetWorkflowExecutionHistoryReverseResponse(_Base):
+    history: Final[History]
+    next_page_token: bytes
+    def __init__(self, *, history: History | _Fields | None = ..., next_page_token: bytes | None = ...) -> None: ...
+
 class PollWorkflowTaskQueueRequest(_Base):
     namespace: str
     task_queue: Final[TaskQueue]
@@ -3185,6 +3197,7 @@ DeleteNamespace: Final[Method[DeleteNamespaceRequest, DeleteNamespaceResponse]]
 RegisterNamespace: Final[Method[RegisterNamespaceRequest, RegisterNamespaceResponse]]
 StartWorkflowExecution: Final[Method[StartWorkflowExecutionRequest, StartWorkflowExecutionResponse]]
 GetWorkflowExecutionHistory: Final[Method[GetWorkflowExecutionHistoryRequest, GetWorkflowExecutionHistoryResponse]]
+GetWorkflowExecutionHistoryReverse: Final[Method[GetWorkflowExecutionHistoryReverseRequest, GetWorkflowExecutionHistoryReverseResponse]]
 PollWorkflowTaskQueue: Final[Method[PollWorkflowTaskQueueRequest, PollWorkflowTaskQueueResponse]]
 RespondWorkflowTaskCompleted: Final[Method[RespondWorkflowTaskCompletedRequest, RespondWorkflowTaskCompletedResponse]]
 RespondWorkflowTaskFailed: Final[Method[RespondWorkflowTaskFailedRequest, RespondWorkflowTaskFailedResponse]]

@@ -9,6 +9,7 @@ import uuid
 import pydantic
 import pytest
 import raftoral
+from raftoral._replay.loop import scopes
 from raftoral._replay.variables import of_attempt
 from raftoral._values.rules import FORMAT_2, LENIENT, STRICT
 
@@ -40,6 +41,22 @@ def test_a_step_rounds_as_its_program_has_chosen(address, strict):
 
     with decimal.localcontext(rounding=decimal.ROUND_HALF_UP):
         assert asyncio.run(result_of(app, work, address)) == ["10.13", "10.13"]
+
+
+@pytest.mark.parametrize("inherits", [True, False])
+@pytest.mark.parametrize("is_in_saga", [True, False])
+def test_an_attempt_has_the_variables_of_worker_and_function_but_no_saga(inherits, is_in_saga):
+    region, tenant, served = contextvars.ContextVar("region"), contextvars.ContextVar("tenant"), contextvars.Context()
+    served.run(region.set, "served")
+    served.run(tenant.set, "served")
+    function = served.copy() if inherits else contextvars.Context()
+    function.run(tenant.set, "function")
+    function.run(decimal.setcontext, decimal.Context(prec=5))
+    if is_in_saga:
+        function.run(scopes.set, ("saga",))
+    attempt = of_attempt(STRICT, served, function)
+    assert (attempt[region], attempt[tenant]) == ("served", "function") and scopes not in attempt
+    assert attempt.run(decimal.getcontext).prec == 5 and attempt.run(decimal.getcontext) is not function.run(decimal.getcontext)
 
 
 def test_format_1_shares_no_variables_between_function_and_step():

@@ -19,7 +19,7 @@ _UNSET = object()
 def _overlay(target: Context, source: Context, has_arithmetic: bool) -> Context:
     for variable, value in source.items():
         kind = type(value)
-        if kind.__module__ in _ARITHMETIC_TYPES and _ARITHMETIC_TYPES[kind.__module__] == kind.__name__:
+        if (module := kind.__module__) in _ARITHMETIC_TYPES and _ARITHMETIC_TYPES[module] == kind.__name__:
             if has_arithmetic:
                 target.run(variable.set, value.copy())
         elif variable is not scopes and target.get(variable, _UNSET) is not value:
@@ -28,10 +28,8 @@ def _overlay(target: Context, source: Context, has_arithmetic: bool) -> Context:
 
 
 def snapshot(source: Context, has_arithmetic: bool = True) -> Context:
-    for variable in source:
-        if variable is scopes or type(source[variable]).__module__ in _ARITHMETIC_TYPES:
-            return _overlay(Context(), source, has_arithmetic)
-    return source.copy()
+    # No variable can be removed from a copy.
+    return _overlay(source.copy() if has_arithmetic and scopes not in source else Context(), source, has_arithmetic)
 
 
 def of_function(rules: Rules, served: Context) -> Context:
@@ -39,4 +37,9 @@ def of_function(rules: Rules, served: Context) -> Context:
 
 
 def of_attempt(rules: Rules, served: Context, function: Context) -> Context:
-    return _overlay(snapshot(served), function, rules.passes_arithmetic) if rules.passes_variables else served.copy()
+    if not rules.passes_variables:
+        return served.copy()
+    # Only a task that was given a context of its own lacks a variable of the worker.
+    if rules.passes_arithmetic and all(map(function.__contains__, served)):
+        return snapshot(function)
+    return _overlay(snapshot(served), function, rules.passes_arithmetic)

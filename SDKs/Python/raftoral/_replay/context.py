@@ -1,6 +1,7 @@
 """What a durable function can do."""
 
 import asyncio
+import contextlib
 import contextvars
 import functools
 import inspect
@@ -119,7 +120,7 @@ class Context(Calls):
         reasons: dict[int, Unfit] = {}
         if (value := run.signals.take(run, name, type, reasons)) is not NOTHING:
             return value
-        limit = asyncio.timeout(None if timeout is None else self._wait_seconds(timeout))
+        limit = contextlib.nullcontext() if timeout is None else asyncio.timeout(self._wait_seconds(timeout))
         run.timed_signal = name
         try:
             async with limit:

@@ -41,6 +41,8 @@ def checked(former: StepOptions, options: CallOptions) -> StepOptions:
     if not isinstance(options.get("read_only", False), bool):
         raise ValueError(f"the option read_only is {options['read_only']!r:.80}, and must be True or False")  # noqa: TRY004
     given: dict[str, Any] = {name: value for name, value in options.items() if name not in ("name", "id", "undo")}
+    if not given:
+        return former
     for name in given.keys() - {"queue", "on_max_attempts", "read_only"}:
         given[name] = seconds(given[name])
         if not given[name] > 0:

@@ -15,7 +15,8 @@ _Created = tuple[Any, bool, str, object]
 
 
 def _is_unbegun(coroutine: Any) -> bool:
-    return coroutine.cr_frame is not None and not coroutine.cr_suspended
+    # Reading `cr_frame` makes an object, so it comes last.
+    return not coroutine.cr_suspended and coroutine.cr_frame is not None
 
 
 def _complaint(method: str, subject: object) -> UsageError:

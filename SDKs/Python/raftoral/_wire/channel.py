@@ -291,6 +291,11 @@ class Channel:
         call.attempt()
         return call
 
+    def flush(self) -> None:
+        """Calls wait for the next iteration of the event loop, to share a write. Whoever has made the last one can spare them that."""
+        for link in self.links:
+            link.flush()
+
     async def exchange(
         self,
         method: Method[Request, Response],

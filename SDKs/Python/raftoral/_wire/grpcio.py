@@ -115,6 +115,9 @@ class GrpcioLink:
         for upload in self.uploads:
             upload.cancel()
 
+    def flush(self) -> None:
+        """The library has threads for its writes."""
+
     def details(self, call: Any) -> bytes:
         return bytes(call.result()[2])
 

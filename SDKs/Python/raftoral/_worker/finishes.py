@@ -136,16 +136,14 @@ class Finishes:
     def decide_due(self) -> None:
         due, self.due = self.due, []
         for run_id, forecast, delivery, report in due:
-            finish = _Finish(self, delivery, report.result)
+            decisions = b""
             if speculation := self.speculation(run_id, forecast, delivery):
                 self.rescue.waiting = delivery
-                if fields := speculation.decide(report.result, len(delivery.data)):
-                    finish.data += fields
-                    finish.speculation = speculation
-                else:
+                if not (decisions := speculation.decide(report.result, len(delivery.data)) or b""):
                     speculation.discard()
                 self.rescue.waiting = None
-            finish.send()
+            _Finish(self, delivery, report.result, speculation if decisions else None, decisions).send()
+        self.worker.channel.flush()
 
     def speculation(self, run_id: str, forecast: Forecast, delivery: Delivery) -> Speculation | None:
         runs, step, lease, now = self.runs, forecast.step, delivery.lease, self.worker.loop.time()
@@ -173,11 +171,13 @@ class _Finish:
 
     call: Call
 
-    def __init__(self, owner: Finishes, delivery: Delivery, result: pb.Payloads) -> None:
+    def __init__(
+        self, owner: Finishes, delivery: Delivery, result: pb.Payloads, speculation: Speculation | None = None, decisions: bytes = b""
+    ) -> None:
         self.owner, self.delivery, self.result = owner, delivery, result
         # Encoded messages merge when they are joined, and the request begins with the fields of the report.
-        self.data = delivery.data + owner.common_fields
-        self.speculation: Speculation | None = None
+        self.data = b"".join((delivery.data, owner.common_fields, decisions))
+        self.speculation = speculation
 
     def send(self) -> None:
         self.call = self.owner.worker.channel.send(pb.FinishStep, self.data, self.answered, self.owner.timeout)

@@ -1,6 +1,7 @@
 """The threads of steps that are plain functions. Unlike those of `ThreadPoolExecutor`, a stuck one lets the process exit."""
 
 import asyncio
+import collections
 import contextlib
 import contextvars
 import functools
@@ -8,6 +9,7 @@ import queue
 import sys
 import threading
 import time
+import weakref
 from collections.abc import Callable
 from typing import Any
 
@@ -23,9 +25,35 @@ Jobs = queue.SimpleQueue[Callable[[], None] | None]
 permit: contextvars.ContextVar[contextlib.AbstractAsyncContextManager[None] | None] = contextvars.ContextVar("permit", default=None)
 
 
+class _Endings:
+    """Jobs that end together wake their event loop once. After that system call, a thread has to wait for the global lock."""
+
+    def __init__(self) -> None:
+        self.events: collections.deque[asyncio.Event] = collections.deque()
+        self.is_due = False
+
+    def add(self, loop: asyncio.AbstractEventLoop, event: asyncio.Event) -> None:
+        """Any thread may call it. It adds before it reads the flag, and `tell` clears that before it takes, so no event is left."""
+        self.events.append(event)
+        if not self.is_due:
+            self.is_due = True
+            # The loop may have been closed.
+            with contextlib.suppress(RuntimeError):
+                loop.call_soon_threadsafe(self.tell)
+
+    def tell(self) -> None:
+        self.is_due = False
+        while self.events:
+            self.events.popleft().set()
+
+
+_endings: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, _Endings] = weakref.WeakKeyDictionary()
+
+
 async def hand_over(jobs: Jobs, body: Callable[[], Any]) -> Any:
     """A thread cannot be aborted, so a cancellation waits for a body that has begun, whose outcome then counts."""
     loop, ended = asyncio.get_running_loop(), asyncio.Event()
+    endings = _endings.get(loop) or _endings.setdefault(loop, _Endings())
     outcome: list[Any] = [None, None]
     # Either the thread gets it, or a cancellation.
     claim = threading.Lock()
@@ -39,9 +67,7 @@ async def hand_over(jobs: Jobs, body: Callable[[], Any]) -> Any:
             outcome[1] = RuntimeError(f"the step has called exit({error.code!r})").with_traceback(error.__traceback__)
         except BaseException as error:  # noqa: BLE001
             outcome[1] = error
-        # The loop may have been closed.
-        with contextlib.suppress(RuntimeError):
-            loop.call_soon_threadsafe(ended.set)
+        endings.add(loop, ended)
 
     jobs.put(job)
     try:

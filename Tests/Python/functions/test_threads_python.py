@@ -1,0 +1,42 @@
+"""How the threads of Python's plain steps hand their outcomes back."""
+
+import asyncio
+import functools
+from unittest import mock
+
+from raftoral._worker.threads import Jobs, Threads, hand_over
+
+from support.nodes import PATIENCE
+
+
+def test_jobs_that_end_together_wake_the_event_loop_once():
+    async def main():
+        loop, jobs = asyncio.get_running_loop(), Jobs()
+        with mock.patch.object(loop, "call_soon_threadsafe", wraps=loop.call_soon_threadsafe) as wake:
+            for round_count in 1, 2:
+                tasks = [asyncio.create_task(hand_over(jobs, functools.partial(int, number))) for number in range(10)]
+                await asyncio.sleep(0)
+                for _ in tasks:
+                    jobs.get_nowait()()
+                assert await asyncio.gather(*tasks) == list(range(10)) and wake.call_count == round_count
+
+    asyncio.run(asyncio.wait_for(main(), PATIENCE))
+
+
+def test_each_outcome_reaches_its_own_event_loop():
+    threads = Threads(100)
+
+    async def count(steps):
+        number = 0
+        for _ in range(steps):
+            number = await threads.run(functools.partial(sum, [number, 1]))
+        return number
+
+    async def main():
+        nested = threads.run(lambda: asyncio.run(count(50)))
+        return await asyncio.gather(nested, *(count(50) for _ in range(20)))
+
+    try:
+        assert asyncio.run(asyncio.wait_for(main(), PATIENCE)) == [50] * 21
+    finally:
+        threads.close()

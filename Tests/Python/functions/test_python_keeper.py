@@ -62,6 +62,7 @@ def test_a_backlog_shrinks_between_ticks_and_has_a_limit(caplog):
         with keeping(peer) as kept:
             child = kept.child
             kept.tell("drop", "x" * 500_000)
+            kept.flush()
             await until(lambda: len(kept.unsent) < 100, lambda: kept.tell("drop", 0))
             child.send_signal(signal.SIGSTOP)
             kept.tell("drop", "x" * (keeper.UNREAD_BYTE_COUNT_MAX - 1_000))

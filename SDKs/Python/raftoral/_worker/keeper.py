@@ -54,7 +54,6 @@ class Keeper:
     is_active = False
     # Whether threads have delayed the event loop within the last lease, and whether enough of them still run.
     was_starved = is_starved = False
-    is_flush_due = False
 
     def __init__(self, client: Client, lease_seconds: float) -> None:
         self.client, self.lease_seconds = client, lease_seconds
@@ -62,6 +61,8 @@ class Keeper:
         self.has_store = client.settings.store is not None and not are_threads_greenlets()
         # For how long the event loop may be blocked before steps lose their leases, however few threads run.
         self.patience = lease_seconds * (SILENT_LEASE_COUNT_MAX if self.has_store else 1)
+        # The messages of one iteration of the event loop share a line.
+        self.told: list[tuple[object, ...]] = []
         self.unsent = bytearray()
         self.ticked = client.channel.loop.time()
         self.started = self.lagged = -math.inf
@@ -101,16 +102,20 @@ class Keeper:
         options = {f"tls_{name}": str(getattr(settings, name) or "") for name in ("ca", "cert", "key", "server_name")}
         options |= {"tls": str(settings.uses_tls), "transport": settings.transport, "token": "", "token_file": ""}
         addresses = [f"[{host}]:{port}" for host, port in settings.addresses]
-        self.tell(addresses, options, self.client.channel.peers.ping_seconds, self.lease_seconds)
+        self.add_line([addresses, options, self.client.channel.peers.ping_seconds, self.lease_seconds])
+
+    def add_line(self, content: object) -> None:
+        self.unsent += json.dumps(content).encode() + b"\n"
 
     def tell(self, *words: object) -> None:
-        if not self.is_flush_due:
-            self.is_flush_due = True
+        if not self.told:
             self.client.channel.loop.call_soon(self.flush)
-        self.unsent += json.dumps(words).encode() + b"\n"
+        self.told.append(words)
 
     def flush(self) -> None:
-        self.is_flush_due = False
+        if self.told:
+            self.add_line(self.told)
+            self.told.clear()
         if self.unsent and self.child and self.child.stdin:
             try:
                 del self.unsent[: self.child.stdin.write(self.unsent) or 0]
@@ -137,6 +142,7 @@ class Keeper:
     def close(self) -> None:
         child, self.child = self.child, None
         self.is_active = False
+        self.told.clear()
         self.unsent.clear()
         if child:
             with contextlib.suppress(OSError), child:

@@ -27,12 +27,16 @@ class _Renewer:
     def read(self) -> None:
         try:
             for line in sys.stdin.buffer:
-                self.channel.loop.call_soon_threadsafe(self.obey, json.loads(line))
+                self.channel.loop.call_soon_threadsafe(self.obey_all, json.loads(line))
         finally:
             os._exit(0)
 
-    def obey(self, words: list[Any]) -> None:
+    def obey_all(self, messages: list[list[Any]]) -> None:
         self.heard = self.channel.loop.time()
+        for words in messages:
+            self.obey(words)
+
+    def obey(self, words: list[Any]) -> None:
         match words:
             case ["pulse", token]:
                 self.channel.peers.token = self.channel.settings.token = token

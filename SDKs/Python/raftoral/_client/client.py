@@ -184,7 +184,8 @@ class Client:
 
     async def describe(self, workflow_id: str, run_id: str = "") -> pb.DescribeWorkflowExecutionResponse:
         execution = pb.WorkflowExecution(workflow_id=workflow_id, run_id=run_id)
-        return await self.call(pb.DescribeWorkflowExecution, pb.DescribeWorkflowExecutionRequest(execution=execution))
+        request = pb.DescribeWorkflowExecutionRequest(namespace=self.settings.namespace, execution=execution)
+        return await self.call(pb.DescribeWorkflowExecution, request)
 
     async def hold(self, method: Method[Request, Response], request: Request, execution: pb.WorkflowExecution) -> Response:
         """A call that the server holds until something happens in the run. `request` is `encoded`, so each try has the same bytes."""
@@ -201,12 +202,15 @@ class Client:
                     raise
                 was_ended = True
 
+    async def page(self, execution: pb.WorkflowExecution, token: bytes, **fields: Any) -> pb.GetWorkflowExecutionHistoryResponse:
+        method = pb.GetWorkflowExecutionHistory
+        request = pb.GetWorkflowExecutionHistoryRequest(namespace=self.settings.namespace, execution=execution, next_page_token=token, **fields)
+        return await (self.hold(method, await self.encoded(request), execution) if request.wait_new_event else self.call(method, request))
+
     async def pages(self, execution: pb.WorkflowExecution, token: bytes = b"", **fields: Any) -> AsyncIterator[pb.History]:
         """The pages of a history."""
-        method = pb.GetWorkflowExecutionHistory
         while True:
-            request = pb.GetWorkflowExecutionHistoryRequest(execution=execution, next_page_token=token, **fields)
-            page = await (self.hold(method, await self.encoded(request), execution) if request.wait_new_event else self.call(method, request))
+            page = await self.page(execution, token, **fields)
             yield page.history
             if not (token := page.next_page_token):
                 return

@@ -77,13 +77,14 @@ class Handle(Generic[R_co]):
         return cast(R_co, self._rules.unpack(packed, self._function._hint_for(self._rules), f"the result of {self._function.name}"))
 
     async def _stored_result(self) -> pb.Payloads:
-        run_id = self._run_id
+        client, run_id = self._client, self._run_id
         if not run_id:
-            await check_owner(self._client, self._function, info := await self._info(), _OWNER_REMEDY)
-            if self._function._callee and (method := await other_method(self._client, self._function._callee, info)):
+            info = (await client.describe(self.id)).workflow_execution_info
+            await check_owner(client, self._function, info, _OWNER_REMEDY)
+            if self._function._callee and (method := await other_method(client, self._function._callee, info)):
                 raise UsageError(f"the id {self.id!r} belongs to a call of the method {method!r:.130}: call handle() on that method instead")
             run_id = info.execution.run_id
-        last = await last_event(self._client, self.id, run_id)
+        last = await last_event(client, self.id, run_id)
         if last.event_type == pb.EVENT_TYPE_WORKFLOW_EXECUTION_COMPLETED:
             return last.workflow_execution_completed_event_attributes.result
         failure = last.workflow_execution_failed_event_attributes.failure

@@ -30,12 +30,14 @@ async def successor(client: Client, workflow_id: str, run_id: str, last: pb.Hist
 
 async def last_event(client: Client, workflow_id: str, run_id: str) -> pb.HistoryEvent:
     """Waits for the end of the run and of all its successors."""
+    token = b""
     while True:
         execution = pb.WorkflowExecution(workflow_id=workflow_id, run_id=run_id)
-        pages = client.pages(execution, wait_new_event=True, history_event_filter_type=pb.HISTORY_EVENT_FILTER_TYPE_CLOSE_EVENT)
-        events = [event async for page in pages for event in page.events]
+        page = await client.page(execution, token, wait_new_event=True, history_event_filter_type=pb.HISTORY_EVENT_FILTER_TYPE_CLOSE_EVENT)
+        events = page.history.events[:]
         if events and not (run_id := await successor(client, workflow_id, run_id, events[-1])):
             return events[-1]
+        token = b"" if events else page.next_page_token
 
 
 async def find_event(client: Client, workflow_id: str, run_id: str, event_id: int) -> pb.HistoryEvent | None:

@@ -4,7 +4,7 @@ import base64
 import dataclasses
 import re
 from collections.abc import AsyncGenerator
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any, Literal, TypeAlias
 
 from .._errors import CallError, UsageError
@@ -21,6 +21,7 @@ _STATUSES: dict[int, Status] = {1: "running", 2: "completed", 3: "failed", 4: "c
 PAGE_RUN_COUNT_MAX = 1_000
 # The moment of the list in milliseconds or 0, and the server's token.
 _CURSOR = re.compile(r"(\d{1,13})\.([\w-]{2,65536})", re.ASCII)
+_EPOCH = datetime.fromtimestamp(0, UTC)
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
@@ -42,14 +43,20 @@ def status_of(run: pb.WorkflowExecutionInfo) -> Status:
     return _STATUSES.get(run.status, "running")
 
 
+def _time(stamp: Any) -> datetime:
+    """Like `ToDatetime(UTC)`, without its checks and its conversion of the zone."""
+    return _EPOCH + timedelta(0, stamp.seconds, stamp.nanos // 1_000)
+
+
 def info_of(run: pb.WorkflowExecutionInfo) -> RunInfo:
-    status, progress = status_of(run), run.memo.fields.get(PROGRESS_MEMO)
+    status = status_of(run)
+    progress = run.memo.fields.get(PROGRESS_MEMO) if run.HasField("memo") else None
     return RunInfo(
         id=run.execution.workflow_id,
         status=status,
-        started=run.start_time.ToDatetime(UTC),
-        ended=None if status in ("running", "paused") else run.close_time.ToDatetime(UTC),
-        attributes=unpack_attributes(run.search_attributes),
+        started=_time(run.start_time),
+        ended=None if status in ("running", "paused") else _time(run.close_time),
+        attributes=unpack_attributes(run.search_attributes) if run.HasField("search_attributes") else {},
         progress=None if progress is None else LENIENT.take(progress, Any, "the progress"),
     )
 
@@ -109,10 +116,10 @@ class Selection:
     async def _read(self, query: str, size: int, token: bytes) -> tuple[list[pb.WorkflowExecutionInfo], bytes]:
         """Skips empty pages."""
         while True:
-            request = pb.ListWorkflowExecutionsRequest(query=query, page_size=size, next_page_token=token)
+            request = pb.ListWorkflowExecutionsRequest(namespace=self.client.settings.namespace, query=query, page_size=size, next_page_token=token)
             page = await self._call(pb.ListWorkflowExecutions, request)
             if not (token := page.next_page_token) or page.executions:
-                return list(page.executions), token
+                return page.executions[:], token
 
     async def _call(self, method: Method[Request, Response], request: Request) -> Response:
         try:

@@ -1,9 +1,10 @@
-"""How the threads of Python's plain steps hand their outcomes back."""
+"""How often Python's plain steps and its blocking client call upon an event loop in another thread."""
 
 import asyncio
 import functools
 from unittest import mock
 
+import raftoral
 from raftoral._worker.threads import Jobs, Threads, hand_over
 
 from support.nodes import PATIENCE
@@ -40,3 +41,27 @@ def test_each_outcome_reaches_its_own_event_loop():
         assert asyncio.run(asyncio.wait_for(main(), PATIENCE)) == [50] * 21
     finally:
         threads.close()
+
+
+def test_the_blocking_client_fetches_a_batch_of_a_stream_at_once(address):
+    app = raftoral.App("batches")
+
+    async def speak():
+        for number in range(300):
+            raftoral.attempt().emit(number)
+
+    @app.function
+    async def work(ctx):
+        await ctx.step(speak)
+
+    def read():
+        with app.connect_blocking(address) as client:
+            run = client.start(work)
+            with mock.patch.object(client._thread, "run", wraps=client._thread.run) as hop:
+                return [chunk.value for chunk in run.stream()], hop.call_count
+
+    async def main():
+        async with app.serve(address), asyncio.timeout(PATIENCE):
+            return await asyncio.to_thread(read)
+
+    assert asyncio.run(main()) == (list(range(300)), 2)

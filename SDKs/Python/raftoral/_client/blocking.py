@@ -201,9 +201,9 @@ class BlockingHandle(Generic[R]):
         return self._client._thread.run(self._handle.update(name, *args, type=type, id=id))
 
     def stream(self, *, after: str | None = None) -> Iterator[Chunk]:
-        chunks = self._handle.stream(after=after)
-        while chunk := self._client._thread.run(anext(chunks, None)):
-            yield chunk
+        batches = self._handle._batches(after)
+        while (chunks := self._client._thread.run(anext(batches, None))) is not None:
+            yield from chunks
 
 
 class BlockingScheduleHandle:

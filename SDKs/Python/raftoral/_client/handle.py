@@ -223,5 +223,10 @@ class Handle(Generic[R_co]):
 
     async def stream(self, *, after: str | None = None) -> AsyncGenerator[Chunk, None]:
         """Yields what the steps emit, until the run ends. `after` is the `cursor` of the last chunk that you have."""
-        async for chunk in read_stream(self._client, self.id, after or f"{self._run_id}:0:0"):
-            yield chunk
+        async for chunks in self._batches(after):
+            for chunk in chunks:
+                yield chunk
+
+    async def _batches(self, after: str | None) -> AsyncGenerator[list[Chunk], None]:
+        async for chunks in read_stream(self._client, self.id, after or f"{self._run_id}:0:0"):
+            yield chunks

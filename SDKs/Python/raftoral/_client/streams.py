@@ -152,13 +152,16 @@ class _Position:
         return Chunk(kind, step + suffix, value, f"{self.run_id}:{place}{suffix}")
 
     def chunks(self, event: pb.HistoryEvent, parts: list[_Part]) -> list[Chunk]:
+        event_id = event.event_id
+        if not parts and event_id != self.event_id:
+            return []
         time = event.event_time.ToMilliseconds()
-        if event.event_id == self.event_id and self.time not in (None, time):
+        if event_id == self.event_id and self.time not in (None, time):
             raise self.lost()
         return [
-            self.chunk(kind, step, value, f"{event.event_id}:{index}:{time}")
+            self.chunk(kind, step, value, f"{event_id}:{index}:{time}")
             for index, kind, step, value in parts
-            if (event.event_id, index) > (self.event_id, self.index)
+            if (event_id, index) > (self.event_id, self.index)
         ]
 
     def rewind(self, shown: set[str]) -> list[Chunk]:
@@ -172,7 +175,8 @@ class _Position:
         return CallError("DATA_LOSS", f"{problem}: drop all values, and read the stream without `after`")
 
 
-async def read_stream(client: Client, workflow_id: str, cursor: str) -> AsyncIterator[Chunk]:
+async def read_stream(client: Client, workflow_id: str, cursor: str) -> AsyncIterator[list[Chunk]]:
+    """Yields the chunks of one event at a time."""
     position, rewind_count, incomplete = _Position(cursor), 0, ""
     if position.event_id or not position.run_id:
         info = (await client.describe(workflow_id, position.run_id)).workflow_execution_info
@@ -184,22 +188,21 @@ async def read_stream(client: Client, workflow_id: str, cursor: str) -> AsyncIte
         try:
             async for page in client.pages(pb.WorkflowExecution(workflow_id=workflow_id, run_id=run_id), wait_new_event=True):
                 for event in page.events:
-                    for chunk in position.chunks(event, reader.read(event)):
-                        yield chunk
+                    if chunks := position.chunks(event, reader.read(event)):
+                        yield chunks
         except CallError as error:
             rewind_count += 1
             if error.reason != REWOUND_REASON or rewind_count > REWIND_COUNT_MAX:
                 raise
-            for chunk in position.rewind(reader.shown) if event.event_id >= position.event_id else ():
-                yield chunk
+            if event.event_id >= position.event_id:
+                yield position.rewind(reader.shown)
             continue
         if event.event_id < position.event_id:
             raise position.lost()
         following, read_id = await successor(client, workflow_id, run_id, event), 0
         if following and not next_run_id(event):
             kept, read_id = await _inherited(client, pb.WorkflowExecution(workflow_id=workflow_id, run_id=following))
-            for chunk in position.chunks(event, reader.restart(reader.shown - kept)):
-                yield chunk
+            yield position.chunks(event, reader.restart(reader.shown - kept))
         else:
             position.run_number += 1
             incomplete = incomplete or next((step for step, is_lost in reader.truncated.items() if is_lost), "")

@@ -28,6 +28,7 @@ DIGEST_BYTE_COUNT = 6
 _INTEGER_MASK = (1 << 256) - 1
 _PRINTED = {NoneType, bool, float, UUID, Decimal, date, datetime, time, timedelta, PosixPath, PurePosixPath, WindowsPath}
 _SCALARS = {*_PRINTED, str, bytes, int}
+_COLLECTIONS = list, dict, set
 
 
 def _form(value: Any) -> object:
@@ -37,13 +38,18 @@ def _form(value: Any) -> object:
     return value & _INTEGER_MASK if kind is int else str(value)[:END_LENGTH_MAX]
 
 
-def _attributes(names: Iterable[str], value: object) -> Iterable[object]:
+def _held(names: Iterable[str], value: object) -> dict[str, Any]:
     """A property, a proxy or a lazy column could do I/O, so this reads only what the object holds."""
     try:
-        return map(object.__getattribute__(value, "__dict__").get, names)
+        held = object.__getattribute__(value, "__dict__")
     except AttributeError:
         slots = getattr(type(value), "__slots__", ())
-        return [object.__getattribute__(value, name) for name in names if name in slots]
+        return {name: object.__getattribute__(value, name) for name in names if name in slots}
+    return {name: held.get(name) for name in names}
+
+
+def _attributes(names: Iterable[str], value: object) -> Iterable[object]:
+    return _held(names, value).values()
 
 
 def _of_set(value: set[object]) -> Iterable[object]:
@@ -65,14 +71,14 @@ def _sorted_items(value: dict[Any, object]) -> list[tuple[Any, object]]:
 def _set_fields(defaults: dict[str, object], value: object) -> Iterable[object]:
     """A deploy may add a field with a default. Only pydantic knows which fields were given, and a collection may be filled later."""
     given = object.__getattribute__(value, "__pydantic_fields_set__") if hasattr(type(value), "__pydantic_fields_set__") else defaults
-    for name, default in defaults.items():
-        for item in _attributes([name], value):
-            if isinstance(item, list | dict | set):
-                is_set = len(item) > 0
-            else:
-                is_set = name in given and not (item is default or type(item) is type(default) and type(item) in _SCALARS and item == default)
-            if is_set:
-                yield name, item
+    for name, item in _held(defaults, value).items():
+        if isinstance(item, _COLLECTIONS):
+            is_set = len(item) > 0
+        else:
+            default = defaults[name]
+            is_set = name in given and not (item is default or type(item) is type(default) and type(item) in _SCALARS and item == default)
+        if is_set:
+            yield name, item
 
 
 @functools.lru_cache(maxsize=1_000)
@@ -122,7 +128,7 @@ def _carried(body: Any, has_arguments: bool) -> list[object]:
 
 def digest_of(salt: str, body: object, args: tuple[object, ...], kwargs: dict[str, object], is_lenient: bool) -> bytes:
     """With `is_lenient`, neither the order of keys counts, nor a default that nothing has set."""
-    values = list(args[:MEMBER_COUNT_MAX])
+    values: list[Any] = list(args[:MEMBER_COUNT_MAX])
     if kwargs:
         values += islice(_sorted_items(kwargs) if is_lenient else kwargs.items(), MEMBER_COUNT_MAX)
     if type(body) is not FunctionType or not values:
@@ -131,10 +137,13 @@ def digest_of(salt: str, body: object, args: tuple[object, ...], kwargs: dict[st
     # The list grows breadth first, so that a large argument does not hide the next one.
     for value in values:
         try:
-            if (kind := type(value)) in _SCALARS:
+            if (kind := type(value)) is str and len(value) <= END_LENGTH_MAX:
+                forms.append(value)
+            elif kind in _SCALARS:
                 forms.append(_form(value))
             elif room := VALUE_COUNT_MAX - len(values):
-                values.extend(islice(_reader(cast(Any, kind), is_lenient)(value), min(MEMBER_COUNT_MAX, room)))
+                count = min(MEMBER_COUNT_MAX, room)
+                values += value[:count] if kind is tuple else islice(_reader(cast(Any, kind), is_lenient)(value), count)
                 forms.append([len(values)])
         except Exception:  # noqa: BLE001
             # A step takes any object, also one that cannot be read.

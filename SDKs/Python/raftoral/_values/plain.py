@@ -3,7 +3,6 @@
 This is all of history format 1, and serves the SDK's own values. Pydantic converts all but JSON's own types.
 """
 
-import contextlib
 import functools
 import inspect
 import json
@@ -61,8 +60,10 @@ def to_json(value: object) -> bytes:
         if type(value) is int:
             return b"%d" % value
         if type(value) is str:
-            with contextlib.suppress(ValueError):
+            try:
                 return pydantic_core.to_json(value)
+            except ValueError:
+                pass
         try:
             text = _to_json(value)
         except TypeError:

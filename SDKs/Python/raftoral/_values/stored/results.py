@@ -3,7 +3,9 @@
 import contextlib
 import functools
 import inspect
+import types
 import typing
+import weakref
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import Any, Self, TypeVar
@@ -15,6 +17,8 @@ from .hints import UNIONS, hint_of, inherited_bindings, substituted, union
 # The levels of an argument from which a type variable is inferred, and the wrappers around a function.
 _DEPTH_MAX = 8
 _SEQUENCES = (list, tuple, set, frozenset)
+# By function: its annotation, and the hint that this gives in every call. Evaluating it takes longer than storing a small value.
+_CLOSED: weakref.WeakKeyDictionary[Any, tuple[Any, Any]] = weakref.WeakKeyDictionary()
 
 
 def _is_open(hint: Any) -> bool:
@@ -81,10 +85,15 @@ def call_hint(function: Any, args: Sequence[Any], kwargs: dict[str, Any]) -> Any
         else:
             break
     owner = receiver if receiver is None or isinstance(receiver, type) else type(receiver)
-    hint = annotations(function).get("return", Any)
+    hint = annotation = annotations(function).get("return", Any)
+    # The class of a method may give its names another meaning.
+    if (is_function := owner is None and type(function) is types.FunctionType) and (known := _CLOSED.get(function)) and known[0] is annotation:
+        return known[1]
     if not isinstance(hint, type):
         hint = _awaited(resolved(hint, function, owner))
     if not _is_open(hint):
+        if is_function:
+            _CLOSED[function] = annotation, hint
         return hint
     bindings = inherited_bindings(getattr(receiver, "__orig_class__", owner))
     if args:

@@ -135,3 +135,9 @@ def test_binary_bytes_are_not_blamed_for_another_field(value):
     cart = model("Cart", logo=(bytes, b"\xff"), stock=(pydantic.NonNegativeInt, 0))
     with pytest.raises(raftoral.UsageError, match=r"cannot be stored.*value\.stock"):
         call(cart, stored(cart()), lambda one: setattr(one, "stock", value))
+
+
+def test_a_state_of_plain_json_is_parsed_once(monkeypatch):
+    state = StateType("Cart", dict[str, list[int]], False)
+    monkeypatch.delattr(StateType, "check_kept")
+    assert state.read(state.write({"a": [1]})) == ({"a": [1]}, None)

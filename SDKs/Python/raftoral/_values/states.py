@@ -52,8 +52,9 @@ class StateType:
 
     def read(self, payload: pb.Payload, pins: Pins | None = None, key: str = "") -> tuple[Any, UnknownFields | None]:
         # A state with exactly the declared classes and fields is neither altered nor has unknown parts.
-        noted = payload.metadata.get(NOTES_KEY, b"") if payload.metadata.get("encoding") == b"json/plain" else b""
-        if noted and (value := columns.read(payload.data, noted, hint_of(self.hint), True)) is not MISSING:
+        metadata, hint = payload.metadata, hint_of(self.hint)
+        is_known = (noted := metadata.get(NOTES_KEY, b"")) or len(metadata) == 1 and hint.is_json
+        if is_known and metadata.get("encoding") == b"json/plain" and (value := columns.read(payload.data, noted, hint, True)) is not MISSING:
             return value, None
         try:
             value = STRICT.take(payload, self.hint, self.what, pins, key, is_state=not self.is_remote, may_drop=True)
@@ -62,7 +63,7 @@ class StateType:
             raise Unfit(str(error).replace(REMEDY, REPLAY_REMEDY)) from None
         self.refuse_alteration(payload, value)
         # Another app may declare only the fields that it needs.
-        if self.is_remote or not (hint := hint_of(self.hint)).records:
+        if self.is_remote or not hint.records:
             return value, None
         try:
             unknown = UnknownFields(value, payload.data, payload.metadata.get(NOTES_KEY, b""), hint)

@@ -121,10 +121,11 @@ def _cancel_requested(run: Run, _: pb.WorkflowExecutionCancelRequestedEventAttri
 def _step_scheduled(run: Run, event: pb.ActivityTaskScheduledEventAttributes, event_id: int) -> None:
     # A step that this run has sent has its ticket.
     is_known = getattr(run.open.get(event.activity_id), "ticket", None)
-    ticket = None if is_known or not event.input.payloads else event.input.payloads[0]
-    step = match(run, event.activity_id, event_id, recorded_id(ticket) if ticket else None)
+    ticket = None if is_known or not (payloads := event.input.payloads) else payloads[0]
+    step_id = recorded_id(ticket) if ticket else None
+    step = match(run, event.activity_id, event_id, step_id)
     if ticket and isinstance(step, Step):
-        step.adopt(ticket)
+        step.adopt(ticket.data, step_id)
 
 
 @_on("activity_task_completed")

@@ -126,7 +126,7 @@ def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -
                 run.recall(Wakeup(int(event_id), list(map(str, names))))
         if kind == pb.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED and run.rules.has_step_ids:
             scheduled = event.activity_task_scheduled_event_attributes
-            if scheduled.input.payloads and (step_id := recorded_id(scheduled.input.payloads[0])):
+            if (tickets := scheduled.input.payloads) and (step_id := recorded_id(tickets[0])):
                 run.places.learn(scheduled.activity_id, step_id)
         if kind != pb.EVENT_TYPE_MARKER_RECORDED:
             continue

@@ -91,8 +91,8 @@ _DIGEST_HEAD = _metadata(ARGUMENTS_KEY, _BINARY_LABEL + field(_DATA, bytes(DIGES
 
 
 def recorded_id(ticket: pb.Payload) -> str | None:
-    is_ticket = ticket.metadata.get("encoding") == TICKET_ENCODING.encode()
-    return ticket.metadata[STEP_ID_KEY].decode() if is_ticket and STEP_ID_KEY in ticket.metadata else None
+    metadata = ticket.metadata
+    return metadata[STEP_ID_KEY].decode() if STEP_ID_KEY in metadata and metadata.get("encoding") == TICKET_ENCODING.encode() else None
 
 
 async def now(time: datetime | None = None) -> str:
@@ -165,10 +165,10 @@ class Step(Activity):
     def key(self) -> str | None:
         return self.place.key(self.run)
 
-    def adopt(self, ticket: pb.Payload) -> None:
+    def adopt(self, ticket: bytes, step_id: str | None) -> None:
         """A replay has found its record."""
-        self.ticket = ticket.data
-        self.place.adopt(recorded_id(ticket))
+        self.ticket = ticket
+        self.place.adopt(step_id)
 
     def set_call(self, call: Call) -> None:
         self.call, body = call, call[0]

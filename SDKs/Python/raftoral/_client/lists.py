@@ -56,7 +56,7 @@ def info_of(run: pb.WorkflowExecutionInfo) -> RunInfo:
         status=status,
         started=_time(run.start_time),
         ended=None if status in ("running", "paused") else _time(run.close_time),
-        attributes=unpack_attributes(run.search_attributes) if run.HasField("search_attributes") else {},
+        attributes=unpack_attributes(run.search_attributes),
         progress=None if progress is None else LENIENT.take(progress, Any, "the progress"),
     )
 

@@ -106,7 +106,8 @@ def pack_attributes(attributes: Attributes) -> dict[str, pb.Payload]:
 
 def unpack_attributes(stored: pb.SearchAttributes) -> dict[str, Any]:
     """Only the user's own."""
-    fields = stored.indexed_fields
+    if not (fields := stored.indexed_fields):
+        return {}
     found = {name: json.loads(fields[name].data or b"null") for name in sorted(fields) if not _RESERVED.match(name)}
     return {name: value for name, value in found.items() if value is not None}
 

@@ -39,14 +39,13 @@ case ${1:-} in
     peers) ## each product with its own SDKs: Restate, DBOS, Temporal on PostgreSQL; ROWS="go python failover"
         install_peers
         measure throughput.compare "${rows[@]}" ;;
-    functions) ## durable functions beside DBOS and a release; SDK=0.6.0, FORMER=PROGRAM, ROWS=swift, FLAGS="--cases ten --nodes 1"
+    features) ## each feature through each interface, beside DBOS; ROWS="ten map", SDK=0.6.0, FORMER=PROGRAM, FLAGS="--interfaces python dbos"
         install_peers
-        [[ ${ROWS:-swift} != *swift* ]] || make build PRODUCT=function-steps
+        [[ ${FLAGS:-} == *--interfaces* && $FLAGS != *swift* ]] || make build PRODUCT=function-steps
         scripts/packaging/build-typescript.sh
-        measure throughput.function_rates ${SDK:+--release "$SDK"} "${former[@]}" "${rows[@]}" ;;
-    objects) ## writes of objects beside a function, and 1,000,000 idle keys; SDK=0.6.0, FORMER=PROGRAM, ROWS="python idle", SCALE=0.1
-        scripts/packaging/build-typescript.sh
-        measure throughput.object_rates ${SDK:+--release "$SDK"} "${scale[@]}" "${former[@]}" "${rows[@]}" ;;
+        measure features.compare ${SDK:+--release "$SDK"} "${former[@]}" "${rows[@]}" ;;
+    idle-keys) ## the memory and the disk of 1,000,000 idle objects; SCALE=0.1
+        measure storage.idle_keys "${scale[@]}" ;;
     map) ## ctx.map over 20,000 and 200,000 items: time and the worker's memory; ROWS="python typescript", SCALE=0.1
         scripts/packaging/build-typescript.sh
         measure throughput.function_maps "${scale[@]}" "${rows[@]}" ;;

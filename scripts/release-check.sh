@@ -64,7 +64,7 @@ fuzz() {
 models() { scripts/deps.sh spin gcc && scripts/check-models.sh; }
 kills() { make stress NAME=crash; }
 churn() { make stress NAME=churn; }
-objects() { make stress NAME=objects && make bench NAME=objects SDK=0.6.0; }
+objects() { make stress NAME=objects && make bench NAME=idle-keys; }
 workers() { make stress NAME=swift-workers && pytest --full -n 2 Tests/Python/functions/test_object_*.py -k swift; }
 cold() { pytest --full -s Tests/Python/backups/test_cold_storage.py -k away; }
 equal() {
@@ -200,7 +200,7 @@ benchmarks() {
         make bench NAME=durability SCALE=0.05 && make bench NAME=workflows FLAGS="$brief" && make bench NAME=peers FLAGS="$brief" &&
         make bench NAME=workers FLAGS="$brief" && make bench NAME=web-ui && make bench NAME=growth SCALE=0.01 &&
         make bench NAME=archive SCALE=0.01 && make bench NAME=disasters &&
-        make bench NAME=functions SDK=0.6.0 FLAGS="$brief --step-calls separate" && make bench NAME=map
+        make bench NAME=features SDK=0.6.0 FLAGS="$brief" && make bench NAME=map
 }
 copies() { make bench NAME=copies && make bench NAME=large-calls; }
 tenants() { make bench NAME=tenants; }

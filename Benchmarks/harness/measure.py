@@ -52,13 +52,14 @@ def body(data: bytes) -> str:
 
 def cpu_seconds(pid: int) -> float:
     """Of a process and its children, also those that have ended."""
-    ticks = 0
+    seconds = 0.0
     for path in pathlib.Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        with contextlib.suppress(OSError):
             fields = (path / "stat").read_text().rsplit(")", 1)[1].split()
             if pid in (int(path.name), int(fields[1])):
-                ticks += sum(map(int, fields[11:15]))
-    return ticks / TICKS_PER_SECOND
+                # The clock that clock_getcpuclockid(3) returns. Ticks are too coarse for a measurement of one second.
+                seconds += time.clock_gettime(~int(path.name) << 3 | 2) + sum(map(int, fields[13:15])) / TICKS_PER_SECOND
+    return seconds
 
 
 def resident_kibibytes(pid: int, kind: str = "VmRSS") -> int:

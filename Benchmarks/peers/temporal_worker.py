@@ -9,7 +9,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from python_load import jobs, measure
+from python_load import measure, parse_arguments
 from temporal_workflow import Fibonacci
 from temporalio import activity
 from temporalio.client import Client
@@ -45,5 +45,4 @@ async def main(arguments: argparse.Namespace) -> None:
 if __name__ == "__main__":
     # Without cached bytecode, the sandbox would compile the workflow's file for each run.
     sys.dont_write_bytecode = False
-    for job in jobs():
-        asyncio.run(main(job))
+    asyncio.run(main(parse_arguments()))

@@ -1,12 +1,15 @@
-"""The row `idle` of `make bench NAME=objects`: the memory and the disk of keys whose calls have expired."""
+"""`make bench NAME=idle-keys`: the memory and the disk of objects whose calls have expired."""
 
+import argparse
 import pathlib
+import sys
 import time
 
-from harness.measure import PROGRAMS, field, resident_kibibytes, table, wait_until
+from harness.measure import PROGRAMS, field, isolate, print_circumstances, resident_kibibytes, table, wait_until
 from harness.nodes import PATIENCE, Failed, Grown, Node, build_grow, require_disk
-from throughput.workflows import number, wait_for_batch
+from throughput.workflows import number, run_rows, wait_for_batch
 
+KEY_COUNT = 1_000_000
 STATE_BYTE_COUNT = 100
 # The default of --memory.
 RESIDENT_MEBIBYTES_MAX = 1024
@@ -42,3 +45,16 @@ def measure_idle_keys(count: int, folder: pathlib.Path) -> None:
     table(titles, [list(map(number, (resident, peak, stored, whole)))])
     if peak > RESIDENT_MEBIBYTES_MAX or (count >= JUDGED_KEY_COUNT_MIN and stored >= KEY_BYTE_COUNT_MAX):
         raise Failed(f"idle keys must fit {RESIDENT_MEBIBYTES_MAX} MiB of memory, at under {KEY_BYTE_COUNT_MAX} bytes of disk each")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--scale", type=float, default=1, help="multiplies the number of keys")
+    count = max(1, round(parser.parse_args().scale * KEY_COUNT))
+    isolate()
+    print_circumstances("Idle keys")
+    return run_rows(["idle"], lambda _, folder: measure_idle_keys(count, folder))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -6,13 +6,17 @@ import subprocess
 import sys
 from functools import partial
 
-from harness.measure import PROGRAMS, add_rows, cpu_seconds, isolate, print_circumstances, resident_kibibytes, table
+from harness.measure import PROGRAMS, ROOT, add_rows, cpu_seconds, isolate, print_circumstances, resident_kibibytes, table
 from harness.nodes import Failed, Node, require_disk
 
-from throughput.function_rates import LANGUAGES
 from throughput.sdk_workers import SOURCES
 from throughput.workflows import run_rows
 
+# The interpreter and our program.
+LANGUAGES = {
+    "python": (["env", f"PYTHONPATH={ROOT / 'SDKs/Python'}", sys.executable], "function_map.py"),
+    "typescript": (["env", f"NODE_PATH={ROOT / '.build/node_modules'}", "node"], "function_map.js"),
+}
 COUNTS = 20_000, 200_000
 LIMIT = 100
 RATIO_MAX = 12
@@ -23,7 +27,7 @@ def measure(language: str, count: int, folder: pathlib.Path) -> tuple[float, flo
     """The seconds, those of the worker's and the server's processors, and the worker's peak in MiB."""
     interpreter, program = LANGUAGES[language]
     with Node(PROGRAMS / "raftoral", folder / f"node-{count}", "--bootstrap", "--no-busy-wait") as node:
-        command = [*interpreter, str((SOURCES / program).with_stem("function_map")), node.address, str(count), str(LIMIT)]
+        command = [*interpreter, str(SOURCES / program), node.address, str(count), str(LIMIT)]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as worker:
             try:
                 if not worker.stdout or not (line := worker.stdout.readline()):

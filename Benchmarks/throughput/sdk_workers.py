@@ -9,7 +9,6 @@ Each takes MODE ADDRESS STEPS AT_ONCE SECONDS, and checks every result. It print
     tuned           also 32 polls in Go and TypeScript, no sandbox in Python
     local           tuned, with local activities
     bare            Temporal's calls without its SDK (Python)
-    builtin         durable functions, which are measured by resident_workers.py
     restate, dbos   the SDKs of these products
 """
 

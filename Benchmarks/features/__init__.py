@@ -1,0 +1,1 @@
+"""The benchmark of each feature of durable functions through each interface."""

@@ -7,6 +7,7 @@ import json
 import pytest
 import raftoral
 import raftoral.testing
+from raftoral._replay.signals import Signals
 from raftoral._values.rules import FORMAT_2_STRICT
 
 from functions.memory_history import Decider, History, decide, payloads
@@ -131,3 +132,23 @@ def test_a_run_of_release_0_6_sets_a_signal_aside_for_good_and_one_that_was_read
     history.signal("approval", True)
     assert decide(history, reading(bool)) is None and got == [True]
     assert isinstance(decide(history, reading(dict)), raftoral.UsageError)
+
+
+def test_a_signal_wakes_only_the_oldest_wait_that_it_fits(monkeypatch):
+    arrivals, arrival = [], Signals.arrival
+    monkeypatch.setattr(Signals, "arrival", lambda *given: arrivals.append(1) or arrival(*given))
+
+    async def work(ctx):
+        waits = [asyncio.create_task(ctx.receive("done", hint)) for hint in (int, int, str, *[int] * 39)]
+        await asyncio.sleep(0)
+        waits.pop(1).cancel()
+        assert await asyncio.gather(*waits) == [0, "text", *range(1, 40)]
+
+    app, history = raftoral.App("runs"), History("work", "runs")
+    app.function(work)
+    with Decider(app) as decider:
+        assert history.decide(decider) is None
+        for value in "text", *range(40):
+            history.signal("done", value)
+        assert history.decide(decider) is None and history.is_closed
+    assert len(arrivals) <= 2 * 42

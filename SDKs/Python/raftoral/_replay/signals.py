@@ -7,7 +7,7 @@ replay gives each wait the same signal, whatever fits today. While a wait has on
 import collections
 import contextvars
 import dataclasses
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 from .. import _values as values
@@ -49,12 +49,18 @@ class Receiver(Future):
     line = ""
     # Why the signals that it has passed over do not fit, by their ids.
     reasons: dict[int, Unfit]
+    # The waits for its name, the oldest first.
+    waiting: "collections.OrderedDict[Receiver, None]"
+
+    def cancel(self, msg: Any = None) -> bool:
+        self.waiting.pop(self, None)
+        return super().cancel(msg)
 
 
 class Signals:
     def __init__(self) -> None:
         self.queues: dict[str, collections.deque[Signal]] = collections.defaultdict(collections.deque)
-        self.receivers: dict[str, list[Receiver]] = {}
+        self.receivers: dict[str, collections.OrderedDict[Receiver, None]] = {}
         # Those that have a marker.
         self.unfit_ids: set[int] = set()
         # They have fired while a wait was stuck.
@@ -73,7 +79,18 @@ class Signals:
         if signal.id in self.unfit_ids and not run.rules.keeps_unfit_signals:
             return
         self.queues[name].append(signal)
-        self.wake(name)
+        if run.rules.wakes_one_wait and (waiting := self.receivers.get(name)) and len(waiting) > 1:
+            del waiting[oldest := next(iter(waiting))]
+            oldest.set_result(None)
+            run.call_soon(self.pass_on, name, signal)
+        else:
+            self.wake(name)
+
+    def pass_on(self, name: str, signal: Signal) -> None:
+        """Follows the turn of the oldest wait. If that has passed the signal over, it is the last in line by now."""
+        if (queue := self.queues[name]) and queue[-1] is signal and (waiting := self.receivers.get(name)):
+            waiting.move_to_end(next(reversed(waiting)), last=False)
+            self.wake(name)
 
     def discard(self, request: str) -> None:
         """Takes the name of the operator's signal."""
@@ -88,19 +105,19 @@ class Signals:
                 signal.is_waived = True
 
     def wake(self, name: str) -> None:
-        for receiver in self.receivers.pop(name, ()):
-            if not receiver.done():
-                receiver.set_result(None)
+        for receiver in self.receivers.pop(name, {}):
+            receiver.set_result(None)
 
     def arrival(self, run: RunState, name: str, line: str, reasons: dict[int, Unfit]) -> Receiver:
         receiver = Receiver(run)
         receiver.line, receiver.reasons = line, reasons
-        self.receivers[name] = [*(one for one in self.receivers.get(name, ()) if not one.done()), receiver]
+        receiver.waiting = self.receivers.setdefault(name, collections.OrderedDict())
+        receiver.waiting[receiver] = None
         return receiver
 
-    def awaited(self) -> list[tuple[str, str]]:
+    def awaited(self) -> Iterator[tuple[str, str]]:
         """The name and the line of each wait."""
-        return [(name, one.line) for name, receivers in self.receivers.items() for one in receivers if not one.done()]
+        return ((name, one.line) for name, receivers in self.receivers.items() for one in receivers)
 
     def unread(self) -> list[tuple[str, pb.Payloads]]:
         return [(name, one.packed) for name, queue in self.queues.items() for one in queue]
@@ -108,7 +125,7 @@ class Signals:
     def find_stuck(self, run: RunState) -> tuple[str, int, Unfit] | None:
         """Of a wait that has only unfit signals: their name, the id of the last one, and why that does not fit."""
         for name, receivers in self.receivers.items() if self.unfit_ids and not run.main.done() else ():
-            for reasons in (one.reasons for one in receivers if one.reasons and not one.done()):
+            for reasons in (one.reasons for one in receivers if one.reasons):
                 if last := next((one for one in reversed(self.queues[name]) if one.id in reasons and not one.is_waived), None):
                     return name, last.id, reasons[last.id]
         return None

@@ -22,7 +22,7 @@ def main_line(run: Run) -> str:
 
 
 def _signals(run: Run) -> list[str]:
-    awaited = run.signals.awaited()[:SHOWN_COUNT_MAX]
+    awaited = itertools.islice(run.signals.awaited(), SHOWN_COUNT_MAX)
     return list(dict.fromkeys(f"signal '{name}'{line or main_line(run)}" for name, line in awaited))
 
 
@@ -52,7 +52,7 @@ def check_waits(run: Run) -> None:
         return
     if run.was_woken_from_outside and not run.unsent:
         run.refuse(f"{WAKE_REMEDY}. It waits{main_line(run)}")
-    can_wake = bool(run.open or run.updates.handlers or run.signals.awaited())
+    can_wake = bool(run.open or run.updates.handlers or any(run.signals.awaited()))
     if can_wake and not run.rules.checks_usage:
         return
     for task in itertools.islice(run.tasks, SHOWN_COUNT_MAX):

@@ -79,6 +79,8 @@ class Format:
         self.has_dates = since_3
         # An unfit signal waits for other code. Otherwise it is set aside for good.
         self.keeps_unfit_signals = since_3
+        # A signal wakes only the oldest wait for its name, unless it does not fit that. Otherwise it wakes all, and a loop stays first.
+        self.wakes_one_wait = since_3
         # The inputs of children and next runs lack the defaults of parameters, and a run pins its own.
         self.omits_defaults = since_3
         # In development, clocks, random values, I/O and changed arguments stall the run.

@@ -443,6 +443,24 @@ async def many(ctx, count, is_parallel):
 
 
 @app.function
+async def tallied(ctx, count, how):
+    total, options = 0, {"queue": f"{app.queue}-far"} if how == "far" else {}
+    for number in range(count):
+        print("pass", flush=True)
+        ctx.uuid()
+        total += await ctx.options(id=number, **options).step(echo, number)
+    return total
+
+
+@app.function
+async def laden(ctx, load, name):
+    print("pass", flush=True)
+    await ctx.step(hold, name)
+    await ctx.step(note, "done")
+    return len(load)
+
+
+@app.function
 async def speaks(ctx):
     async def speak():
         attempt().emit("a")
@@ -630,7 +648,7 @@ if OPTIONS.get("every"):
 
 
 async def main():
-    names = ("cache", "namespace", "grace", "queues", "slots", "tls_ca", "tls_cert", "tls_key", "token_file", "timeout", "store")
+    names = ("cache", "cache_bytes", "only", "namespace", "grace", "queues", "slots", "tls_ca", "tls_cert", "tls_key", "token_file", "timeout", "store")
     options = {name: OPTIONS[name] for name in names if name in OPTIONS}
     options |= {"codec": Sealing() if OPTIONS.get("sealed") else None, "transport": "grpcio" if OPTIONS["library"] else "builtin"}
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, (stop := asyncio.Event()).set)

@@ -29,7 +29,7 @@ _FAILED = pb.EVENT_TYPE_WORKFLOW_TASK_FAILED
 _RESET = pb.WORKFLOW_TASK_FAILED_CAUSE_RESET_WORKFLOW
 _ACCEPTED = pb.EVENT_TYPE_WORKFLOW_EXECUTION_UPDATE_ACCEPTED
 _SIGNALED = pb.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED
-_OPERATIONS = {
+OPERATIONS = {
     pb.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED,
     pb.EVENT_TYPE_TIMER_STARTED,
     pb.EVENT_TYPE_START_CHILD_WORKFLOW_EXECUTION_INITIATED,
@@ -43,14 +43,20 @@ OWN_ENDS = {
 }
 
 
-def feed(run: Run, events: Sequence[pb.HistoryEvent]) -> None:
-    """Skips the events that the run has read already. Raises the error for which the run stalls."""
+def feed(run: Run, events: Sequence[pb.HistoryEvent], audit: "Audit | None" = None) -> "Audit | None":
+    """Skips the events that the run has read already. Raises the error for which the run stalls.
+
+    A replay returns its audit. With that, a later call continues the replay.
+    """
     if run.mistake:
         raise run.mistake
     kinds = [event.event_type for event in events]
     # A workflow task has decided on all events before its completion.
     decided_count = len(kinds) - kinds[::-1].index(_COMPLETED) if _COMPLETED in kinds else 0
-    audit = None if run.read_id else _look_ahead(run, events, kinds)
+    if not run.read_id:
+        audit = _look_ahead(run, events, kinds)
+    elif audit:
+        _learn_records(run, events, kinds, audit)
     first_id = events[0].event_id if events else 0
     read_count = max(run.read_id + 1 - first_id, 0)
     run.feeder = threading.get_ident()
@@ -81,6 +87,7 @@ def feed(run: Run, events: Sequence[pb.HistoryEvent]) -> None:
     if audit:
         audit.end(is_closed=kinds[-1] in OWN_ENDS)
     run.is_replaying = False
+    return audit
 
 
 def has_unsent_records(run: Run) -> bool:
@@ -104,7 +111,7 @@ def seen_marker(run: Run, held_count: int) -> pb.Command | None:
     return marker(SEEN_MARKER, seen=packed)
 
 
-def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -> "_Audit | None":
+def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -> "Audit | None":
     """The code runs before the events that record its rules, its markers and the ids of its steps."""
     name = events[0].workflow_execution_started_event_attributes.workflow_type.name
     found = BATCH_FUNCTION if name == MAP_NAME else run.host.function(name)
@@ -117,7 +124,11 @@ def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -
         return None
     run.rules = recorded_rules(events[kinds.index(_COMPLETED)].workflow_task_completed_event_attributes.sdk_metadata.lang_used_flags)
     run.order = Order() if run.rules.compares_arguments else None
-    audit = _Audit(run)
+    _learn_records(run, events, kinds, audit := Audit(run))
+    return audit if run.rules.checks_replay else None
+
+
+def _learn_records(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int], audit: "Audit") -> None:
     for event, kind in zip(events, kinds, strict=True):
         if kind == _SIGNALED and (signal := event.workflow_execution_signaled_event_attributes).signal_name == WAKE_SIGNAL:
             # Any client can send a signal of this name.
@@ -146,10 +157,9 @@ def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -
             run.pin_event_ids[key] = event.event_id
         elif name == WAIT_MARKER and event.HasField("user_metadata"):
             run.shown_wait = values.take(event.user_metadata.summary)
-    return audit if run.rules.checks_replay else None
 
 
-class _Audit:
+class Audit:
     """Finds the changes of code that the ids of operations do not show."""
 
     def __init__(self, run: Run) -> None:
@@ -177,7 +187,7 @@ class _Audit:
             self.check_surplus()
         elif kind == pb.EVENT_TYPE_REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION_INITIATED:
             self.surplus_count -= event.event_id in run.recorded
-        elif kind in _OPERATIONS and not run.recorded[event.event_id].is_part:
+        elif kind in OPERATIONS and not run.recorded[event.event_id].is_part:
             self.surplus_count -= 1
             if isinstance(timer := run.recorded[event.event_id], Timer):
                 if not (run.rules.extends_waits or timer.lasts(timer.recorded_seconds)):

@@ -76,6 +76,9 @@ class Places:
         self.cursors: dict[tuple[str, bool], int] = {}
 
     def learn(self, place: str, step_id: str) -> None:
+        # A copy that advances has taken places before it learns of the first id.
+        if not self.recorded:
+            self.taken = {_place(name, number + 1) for name, count in self.counts.items() for number in range(count)}
         self.recorded.add(place)
         self.recorded_by_id.setdefault(step_id, []).append(place)
 

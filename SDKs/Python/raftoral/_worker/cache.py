@@ -1,17 +1,26 @@
-"""The runs that a worker keeps between their tasks."""
+"""The runs that a worker keeps between their tasks, and the budget that they share with its open tasks.
+
+Only runs at work keep a worker from taking more, and a run is at work for only a few seconds after its last task. So nothing that
+a run waits for, be it a long step, a child or a key, can block the worker.
+"""
 
 import collections
 import dataclasses
 from typing import NamedTuple
 
+from .._replay.follower import Follower
 from .._replay.forecast import Forecast
+from .._replay.operations import Step
 from .._replay.run import Run
 
-CACHED_RUN_COUNT = 1_000
-# The histories of all cached runs.
-CACHED_BYTE_COUNT_MAX = 64 << 20
-# Their values from the store.
-CACHED_LARGE_BYTE_COUNT_MAX = 512 << 20
+# The defaults of `cache` and `cache_bytes`.
+CACHED_RUN_COUNT, CACHED_BYTE_COUNT = 1_000, 64 << 20
+# A run is at work for this long after a task that leaves a step open.
+WORK_SECONDS = 5
+# So many runs at work fill a worker, unless its `slots` or its `cache` are more.
+WORKING_RUN_COUNT_MIN = 1_000
+# So many bytes of large values count as one byte of history.
+_LARGE_BYTES_PER_BYTE = 8
 
 
 class Lineage(NamedTuple):
@@ -34,20 +43,45 @@ class Entry:
     large_byte_count: int = 0
     forecast: Forecast | None = None
     lineage: Lineage | None = None
+    # Of a copy that can advance.
+    follower: Follower | None = None
+    # While it is cached: its group, what it counts as there, and the end of its work.
+    group: "_Group | None" = None
+    size: int = 0
+    works_until: float = 0
+
+
+class _Group:
+    def __init__(self) -> None:
+        # The oldest is first.
+        self.entries: collections.OrderedDict[str, Entry] = collections.OrderedDict()
+        self.byte_count = 0
 
 
 class Cache:
-    """Evicts the run that was unused for longest. That runs user code, so call it only from plain callbacks."""
+    """An eviction runs user code, so call `put`, `evict` and `tick` only from plain callbacks."""
 
-    def __init__(self, count_max: int) -> None:
-        self.count_max, self.byte_count = count_max, 0
-        self.large_byte_count = 0
-        self.entries: collections.OrderedDict[str, Entry] = collections.OrderedDict()
+    def __init__(self, count_max: int, byte_count_max: int, slot_count: int) -> None:
+        self.count_max, self.byte_count_max = count_max, byte_count_max
+        self.working_count_max = max(WORKING_RUN_COUNT_MIN, count_max, slot_count)
+        # What the runs at work may have, and the idle ones keep in any case.
+        self.half = (byte_count_max + 1) // 2
+        # No single run at work counts as more, so none fills the worker.
+        self.quarter = (byte_count_max + 3) // 4
+        self.entries: dict[str, Entry] = {}
+        # A held run would have been evicted, but an attempt keeps it in memory anyway.
+        self.working, self.held, self.idle = _Group(), _Group(), _Group()
+        # Of the open tasks, whose runs are not in `entries`.
+        self.task_byte_count = 0
+        # What a poll may bring: the largest of the recent tasks whose runs were not cached.
+        self.polled_byte_count = 0
+        # The time of the last tick.
+        self.now = 0.0
 
     def take(self, key: str) -> Entry | None:
-        if entry := self.entries.pop(key, None):
-            self.byte_count -= entry.byte_count
-            self.large_byte_count -= entry.large_byte_count
+        if (entry := self.entries.pop(key, None)) and (group := entry.group):
+            del group.entries[key]
+            group.byte_count -= entry.size
         return entry
 
     def evict(self, key: str) -> None:
@@ -57,11 +91,56 @@ class Cache:
     def put(self, key: str, entry: Entry) -> None:
         if key in self.entries:
             self.evict(key)
-        self.entries[key] = entry
-        self.byte_count += entry.byte_count
-        self.large_byte_count += entry.large_byte_count
-        while entry.large_byte_count and self.large_byte_count > max(CACHED_LARGE_BYTE_COUNT_MAX, entry.large_byte_count):
-            self.evict(next(name for name, one in self.entries.items() if one.large_byte_count))
-        # A single history beyond the limit stays, or each of its steps would need a replay.
-        while len(self.entries) > self.count_max or self.byte_count > CACHED_BYTE_COUNT_MAX and len(self.entries) > 1:
-            self.evict(next(iter(self.entries)))
+        if self.count_max <= 0:
+            return entry.run.evict()
+        group = self.idle
+        # Steps of other queues do not count, because they may wait for other workers or for a limit.
+        for operation in () if entry.run.is_copy else entry.run.open.values():
+            if isinstance(operation, Step) and not operation.options.queue:
+                group, entry.works_until = self.working, self.now + WORK_SECONDS
+                break
+        self._add(key, entry, group)
+        if self.idle.entries:
+            self._trim()
+
+    def rest(self, key: str) -> None:
+        """Ends a run's work with the next tick."""
+        if entry := self.working.entries.get(key):
+            entry.works_until = 0
+            self.working.entries.move_to_end(key, last=False)
+
+    def tick(self, now: float) -> None:
+        self.now = now
+        self.polled_byte_count = self.polled_byte_count * 7 // 8
+        working = self.working.entries
+        while working and working[key := next(iter(working))].works_until <= now:
+            self._move(key, self.idle)
+        for key in [key for key, entry in self.held.entries.items() if not entry.run.hold_count]:
+            self._move(key, self.idle)
+        self._trim()
+
+    def poll_count(self, byte_count: int) -> int:
+        """How many polls may be open beside runs at work with these bytes."""
+        return -((byte_count - self.half) // max(self.polled_byte_count, 1))
+
+    def _add(self, key: str, entry: Entry, group: _Group) -> None:
+        size = entry.byte_count + entry.large_byte_count // _LARGE_BYTES_PER_BYTE
+        entry.group, entry.size = group, self.quarter if size > self.quarter and group is self.working else size
+        self.entries[key] = group.entries[key] = entry
+        group.byte_count += entry.size
+
+    def _move(self, key: str, group: _Group) -> None:
+        if entry := self.take(key):
+            self._add(key, entry, group)
+
+    def _trim(self) -> None:
+        idle = self.idle
+        while True:
+            left = self.byte_count_max - self.task_byte_count - self.working.byte_count - self.held.byte_count
+            # A single history beyond the budget stays, or each of its tasks would need a replay.
+            if len(idle.entries) <= (1 if idle.byte_count > left and idle.byte_count > self.half else self.count_max):
+                return
+            if idle.entries[key := next(iter(idle.entries))].run.hold_count:
+                self._move(key, self.held)
+            else:
+                self.evict(key)

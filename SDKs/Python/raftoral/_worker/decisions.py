@@ -82,6 +82,9 @@ class Decisions:
     def __init__(self, runs: TaskOwner, run_id: str, entry: Entry, started_id: int) -> None:
         self.runs, self.worker, self.run_id = runs, runs.worker, run_id
         self.entry, self.started_id = entry, started_id
+        # What it counts as in the worker's budget, until its `end`.
+        self.size = min(runs.cache.quarter, entry.size)
+        runs.cache.task_byte_count += self.size
         self.next: tuple[pb.PollWorkflowTaskQueueResponse, float] | None = None
         self.closing: pb.Command | None = None
         # Of `usual_commands`, if these begin exactly one.
@@ -236,6 +239,7 @@ class Decisions:
         self.worker.steps.release(self.eager.values())
         for query in self.queries:
             query(None)
+        self.runs.cache.task_byte_count -= self.size
         if keeps_run:
             self.runs.cache.put(self.run_id, self.entry)
         else:

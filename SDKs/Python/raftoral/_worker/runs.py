@@ -8,9 +8,8 @@ from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Any
 
 from .. import _values as values
-from .._errors import UsageError, log
+from .._errors import log
 from .._replay import internals
-from .._replay.history import feed
 from .._replay.operations import Step
 from .._replay.room import Room
 from .._replay.run import Run
@@ -18,7 +17,8 @@ from .._replay.wakeups import Wakeup
 from .._wire import schema as pb
 from .._wire.messages import duration
 from .._wire.names import WAKE_SIGNAL
-from .cache import Cache, Entry
+from .cache import CACHED_BYTE_COUNT, Cache, Entry
+from .copies import Copies, Search
 from .decisions import Completion, Decisions, RunWorker
 from .large_values import LargeValues
 from .points import Points
@@ -39,17 +39,18 @@ HELD_QUERY_COUNT_MAX = 100
 # A caller in this process asks the cluster for a result once its run has been quiet for this long.
 SHORTCUT_SECONDS = 0.2
 
-# Gets a run or an error, from a plain callback.
-Replayed = Callable[[Run, BaseException | None], None]
-
 
 class Runs:
     makes_forecasts = False
     spans: "Spans | None" = None
+    # Opens further polls. It is set while a lack of room holds them back.
+    refill: Callable[[], None] | None = None
 
-    def __init__(self, worker: RunWorker, cached_count: int, run_class: type[Run] = Run) -> None:
+    def __init__(
+        self, worker: RunWorker, cached_count: int, run_class: type[Run] = Run, byte_count: int = CACHED_BYTE_COUNT, slot_count: int = 0
+    ) -> None:
         internals.check()
-        self.worker, self.cache = worker, Cache(cached_count)
+        self.worker, self.cache = worker, Cache(cached_count, byte_count, slot_count)
         self.run_class = run_class
         self.large = LargeValues(worker.client)
         self.points = Points()
@@ -61,8 +62,7 @@ class Runs:
         self.tasks: dict[str, Decisions] = {}
         self.wakeups: dict[str, Wakeup] = {}
         self.rooms: weakref.WeakValueDictionary[str, Room] = weakref.WeakValueDictionary()
-        # Those who wait for the next replay of a run, while one is under way.
-        self.replays: dict[tuple[str, str], list[Replayed]] = {}
+        self.copies = Copies(self)
         self.shortcuts: dict[str, tuple[asyncio.Future[pb.Payloads | None], float]] = {}
         pinned: dict[str, Any] = {"versioning_behavior": pb.VERSIONING_BEHAVIOR_PINNED} if worker.version else {}
         self.version_fields: bytes = Completion(**worker.version, **pinned).SerializeToString()
@@ -73,7 +73,17 @@ class Runs:
         )
 
     def free_count(self) -> int:
-        return TASK_COUNT_MAX - len(self.tasks) - len(self.replays)
+        return TASK_COUNT_MAX - len(self.tasks) - len(self.copies.queries) - len(self.copies.searches)
+
+    def task_room(self) -> int:
+        """How many polls may be open for the runs that it has. Only open tasks count, which end by themselves."""
+        return min(self.free_count(), self.cache.poll_count(self.cache.task_byte_count))
+
+    def run_room(self) -> int:
+        """How many polls may be open for further runs."""
+        cache = self.cache
+        run_count = cache.working_count_max - len(cache.working.entries) - len(self.tasks)
+        return min(self.free_count(), run_count, cache.poll_count(cache.task_byte_count + cache.working.byte_count))
 
     def entry_of(self, run_id: str) -> Entry | None:
         current = self.tasks.get(run_id)
@@ -134,6 +144,7 @@ class Runs:
             shortcut[0].set_result(result)
 
     def tick(self, now: float) -> None:
+        self.cache.tick(now)
         self.large.expire(now)
         if self.spans:
             self.spans.expire(time.monotonic())
@@ -163,6 +174,8 @@ class Runs:
     def end_task(self, run_id: str) -> None:
         if following := self.tasks.pop(run_id).next:
             self.take(*following)
+        if self.refill:
+            self.refill()
 
     def give_back(self) -> None:
         for current in self.tasks.values():
@@ -179,49 +192,8 @@ class Runs:
     async def history(self, execution: pb.WorkflowExecution, token: bytes = b"") -> list[pb.HistoryEvent]:
         return [event async for page in self.worker.client.pages(execution, token) for event in page.events]
 
-    def replay(self, workflow_id: str, run_id: str, then: Replayed) -> None:
-        """Makes a copy of the run from a history that is read after this call. Callers share it."""
-        if (waiting := self.replays.get((workflow_id, run_id))) is None:
-            self.begin_replay(workflow_id, run_id, [then])
-        else:
-            waiting.append(then)
-
-    def begin_replay(self, workflow_id: str, run_id: str, callers: list[Replayed]) -> None:
-        byte_count = large_byte_count = 0
-
-        async def load() -> list[pb.HistoryEvent]:
-            nonlocal byte_count, large_byte_count
-            events = await self.history(pb.WorkflowExecution(workflow_id=workflow_id, run_id=run_id))
-            byte_count = sum(event.ByteSize() for event in events)
-            large_byte_count = await self.large.load(workflow_id, events)
-            return events
-
-        def loaded(events: list[pb.HistoryEvent], error: BaseException | None) -> None:
-            copy = Run(self.worker, workflow_id)
-            copy.is_copy = True
-            copy.has_store = self.worker.client.settings.store is not None
-            try:
-                if not error:
-                    feed(copy, events)
-                    copy.room.learn(byte_count, is_exact=True)
-            except KeyboardInterrupt:
-                raise
-            except BaseException as mistake:  # noqa: BLE001
-                error = mistake
-            for caller in callers:
-                caller(copy, error)
-            if error or not any(isinstance(one, Step) for one in copy.recorded.values()):
-                copy.evict()
-            else:
-                self.cache.put(f"copy {workflow_id}", Entry(copy, copy.room.byte_count, large_byte_count=large_byte_count))
-            if later := self.replays.pop((workflow_id, run_id)):
-                self.begin_replay(workflow_id, run_id, later)
-
-        self.replays[workflow_id, run_id] = []
-        self.after(load(), loaded)
-
     def find_step(self, task: pb.PollActivityTaskQueueResponse, then: Callable[[Step | BaseException], None]) -> None:
-        """A retry may reach any worker. One that lacks the step's closure gets it by a replay."""
+        """A retry may reach any worker. One that lacks the step's closure gets it from a copy of the run."""
 
         def search(run: Run) -> Step | None:
             step = run.open.get(task.activity_id)
@@ -232,22 +204,9 @@ class Runs:
             run.room = room
             return step.prepare(task)
 
-        def replayed(run: Run, error: BaseException | None) -> None:
-            # The closure of code that does not fit may hold another value than the run has seen.
-            if error and run.rules.checks_replay:
-                return then(error)
-            then(
-                search(run)
-                or error
-                or UsageError(f"{task.activity_id} is no open step: give Temporal's activities another queue")
-            )
-
-        workflow_id, run_id = task.workflow_execution.workflow_id, task.workflow_execution.run_id
-        for entry in self.entry_of(run_id), self.cache.entries.get(f"copy {workflow_id}"):
-            if entry and (step := search(entry.run)):
-                return then(step)
-        # After a repair the task names the former run, but its step is open in the current one.
-        self.replay(workflow_id, "", replayed)
+        run_id, wanted = task.workflow_execution.run_id, Search(task.activity_id, search, then)
+        if not ((entry := self.entry_of(run_id)) and wanted.ends_in(entry.run)):
+            self.copies.find_step(task.workflow_execution.workflow_id, wanted)
 
     def find_queried(self, task: pb.PollWorkflowTaskQueueResponse, then: Callable[[Run | None], None]) -> None:
         """A query may see a later state than the server had for it, but only one that is stored."""
@@ -285,7 +244,7 @@ class Runs:
                     answer(cached, error)
                 else:
                     names = task.workflow_execution
-                    self.replay(names.workflow_id, names.run_id, lambda run, failure: answer(run, error or failure))
+                    self.copies.replay_for_query(names.workflow_id, names.run_id, lambda run, failure: answer(run, error or failure))
 
             self.find_queried(task, found)
 

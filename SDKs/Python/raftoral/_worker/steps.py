@@ -31,9 +31,10 @@ Finish = Callable[[Execution, Completed], None]
 
 class Steps:
     def __init__(
-        self, worker: Poller, find_step: FindStep, finish: Finish, slot_count: int, thread_count: int | None, middleware: Sequence[Middleware]
-    ) -> None:
-        self.worker, self.find_step, self.finish = worker, find_step, finish
+        self, worker: Poller, find_step: FindStep, finish: Finish, rest: Callable[[str], None], slot_count: int, thread_count: int | None,
+        middleware: Sequence[Middleware],
+    ) -> None:  # fmt: skip
+        self.worker, self.find_step, self.finish, self.rest = worker, find_step, finish, rest
         self.report, self.finds_mistakes = worker.report, worker.finds_mistakes
         self.client: Client = worker.client
         self.slot_count = slot_count
@@ -186,6 +187,9 @@ class Steps:
 
     def forget(self, execution: Execution) -> None:
         self.attempts.discard(execution)
+        # Otherwise the outage of one service, with its backoffs and pauses, would hold back all functions.
+        if execution.news == "failure":
+            self.rest(execution.task.workflow_execution.run_id)
         if self.keeper.is_active:
             self.keeper.drop(execution.lease)
         if self.is_short:

@@ -23,7 +23,7 @@ from .._wire.loops import are_threads_greenlets
 from .._wire.messages import Duration, seconds
 from .._wire.settings import ConnectOptions
 from . import forks
-from .cache import CACHED_RUN_COUNT
+from .cache import CACHED_BYTE_COUNT, CACHED_RUN_COUNT
 from .execution import Middleware
 from .finishes import Finishes
 from .mistakes import WatchedRun
@@ -51,6 +51,7 @@ class ServeOptions(ConnectOptions, total=False):
     slots: int
     threads: int
     cache: int
+    cache_bytes: int
     grace: Duration
     middleware: Sequence[Middleware]
 
@@ -114,8 +115,10 @@ class Worker:
         self.key, self.is_stopping = f"{instance}{WORKER_KEY_SUFFIX}", False
         if isinstance(given := options.get("queues"), str):
             raise ValueError(f"the option `queues` is a string: pass a list of names, such as [{given!r}]")  # noqa: TRY004
-        if (slots := options.get("slots", 1)) < 1:
-            raise ValueError(f"the option `slots` is {slots}, and must be at least 1")
+        slots, cache_bytes = options.get("slots", 1_000), options.get("cache_bytes", CACHED_BYTE_COUNT)
+        for name, number in ("slots", slots), ("cache_bytes", cache_bytes):
+            if number < 1:
+                raise ValueError(f"the option `{name}` is {number}, and must be at least 1")
         self.app_name, self.function = app.queue, app._function
         self.queues = _queues(app, options)
         self.sticky_queue: dict[str, Any] = {
@@ -134,18 +137,18 @@ class Worker:
                 "worker_versioning_mode": mode,
             }
         self.finds_mistakes = client.limits.finds_mistakes or not is_deployed
-        self.runs = Runs(self, options.get("cache", CACHED_RUN_COUNT), WatchedRun if self.finds_mistakes else Run)
+        self.runs = Runs(self, options.get("cache", CACHED_RUN_COUNT), WatchedRun if self.finds_mistakes else Run, cache_bytes, slots)
         self.check_payload, self.take_start = client.check_payload, self.runs.take_start
         self.finishes = Finishes(self.runs)
-        sizes = options.get("slots", 1_000), options.get("threads")
-        self.steps = Steps(self, self.runs.find_step, self.finishes.deliver, *sizes, options.get("middleware", ()))
+        sizes = slots, options.get("threads")
+        self.steps = Steps(self, self.runs.find_step, self.finishes.deliver, self.runs.cache.rest, *sizes, options.get("middleware", ()))
         # Stalled runs reach a certain worker through its sticky queue, so one without a cache polls that, too.
         queues = [{"name": app.queue}, self.sticky_queue] if app.queue in self.queues else []
         self.polls = [Polls(self, pb.PollWorkflowTaskQueue, queue, self.runs.take, self.poll) for queue in queues]
 
     def takes_start(self, function: Target) -> bool:
         """For one of the app's own functions. With builds, only the server knows which one is current."""
-        return bool(self.polls) and not self.is_stopping and not self.version and self.runs.free_count() > 0
+        return bool(self.polls) and not self.is_stopping and not self.version and self.runs.run_room() > 0
 
     def report(self, workflow_id: str, error: BaseException) -> None:
         log.error("the run %r waits for a fix: %r", workflow_id, error, exc_info=error)
@@ -192,13 +195,20 @@ class Worker:
         self.steps.tick(self.loop.time())
         self.runs.tick(self.loop.time())
         self.poll()
+        # Runs that never rest may be waiting for one in the queue, so a full worker still takes one task in each tick.
+        if self.polls and not self.polls[0].open_count and self.runs.task_room() > 0:
+            self.polls[0].open(1)
         if self.presence:
             self.presence.tick(self.loop.time())
 
     def poll(self) -> None:
-        for polls in self.polls:
+        runs = self.runs
+        runs.refill = None
+        for polls, room in zip(self.polls, (runs.run_room, runs.task_room), strict=False):
             if polls.open_count < polls.wanted_count:
-                polls.open(self.runs.free_count() - polls.open_count)
+                polls.open(room() - polls.open_count)
+                if polls.open_count < polls.wanted_count:
+                    runs.refill = self.poll
 
     async def stop(self) -> None:
         """The server ends the polls. A poll that the worker cancelled could lose a task that is on its way."""

@@ -52,7 +52,18 @@ class WorkflowTask(Decisions):
         if entry and not (entry.started_id == task.previous_started_event_id and 1 < self.first_id <= entry.run.read_id + 3):
             entry.run.evict()
             entry = None
-        Decisions.__init__(self, runs, run_id, entry or Entry(runs.new_run(task.workflow_execution)), task.started_event_id)
+        if not entry:
+            entry = Entry(runs.new_run(task.workflow_execution), size=self.history_byte_count())
+            runs.cache.polled_byte_count = max(runs.cache.polled_byte_count, min(entry.size, runs.cache.quarter))
+        Decisions.__init__(self, runs, run_id, entry, task.started_event_id)
+
+    def history_byte_count(self) -> int:
+        """Only the last page tells it. The others are assumed to be like the first."""
+        if not self.events:
+            return 0
+        if self.task.next_page_token:
+            return self.task.ByteSize() * self.task.started_event_id // len(self.events)
+        return self.events[-1].workflow_task_started_event_attributes.history_size_bytes
 
     def begin(self) -> None:
         is_partial = self.task.next_page_token or self.entry.started_id is None and self.first_id > 1

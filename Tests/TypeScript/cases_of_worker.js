@@ -418,6 +418,23 @@ const generated = app.function("generated", async (ctx, program) => {
   return program.cargo ? loaded(program.cargo, await run(ctx, program)) : run(ctx, program);
 });
 
+app.function("tallied", async (ctx, count, how) => {
+  let total = 0;
+  for (let id = 0; id < count; id++) {
+    console.log("pass");
+    ctx.uuid();
+    total += await ctx.step("echo", () => id, how === "far" ? { id, queue: `${OPTIONS.queue}-far` } : { id });
+  }
+  return total;
+});
+
+app.function("laden", async (ctx, load, name) => {
+  console.log("pass");
+  await ctx.step("hold", hold(name));
+  await ctx.step("note", note("done"));
+  return load.length;
+});
+
 if (OPTIONS.every) app.function("regular", (ctx) => ctx.step("note", note("regular")), { schedule: OPTIONS.every });
 
 app.function("drives", (ctx, queue) => ctx.step("drive", () => require("./client").drive(app, queue), { attempts: 1 }));

@@ -16,7 +16,6 @@ const { Budget } = require("../../SDKs/TypeScript/dist/wire/budget");
 const { newName } = require("../../SDKs/TypeScript/dist/wire/references");
 const { openStore } = require("../../SDKs/TypeScript/dist/wire/stores");
 const { Transfers } = require("../../SDKs/TypeScript/dist/wire/transfers");
-const { Cache } = require("../../SDKs/TypeScript/dist/worker/cache");
 const { LargeValues } = require("../../SDKs/TypeScript/dist/worker/large");
 
 test("the example works with its store", async (t) => {
@@ -105,15 +104,6 @@ test("a folder that hangs leaves threads free, and transfers that are given up d
   closeSync(writer);
   await openStore(".").put(newName(), Buffer.of(1));
   assert.ok(!existsSync(late));
-});
-
-test("large runs evict only each other", () => {
-  const cache = new Cache();
-  const left = Object.entries({ a: 0, b: 300, c: 200, d: 100, e: 600, f: 0 }).map(([name, size]) => {
-    cache.put(name, { byteCount: 0, largeByteCount: size << 20 });
-    return [...cache.entries.keys()].join("");
-  });
-  assert.deepEqual(left, ["a", "ab", "abc", "acd", "ae", "aef"]);
 });
 
 test("a worker bounds its downloads and what it keeps", async () => {

@@ -9,6 +9,8 @@ async function serve({ address, cache, namespace, queues, slots, grace = 20, tim
     ...{ cache, namespace, queues, slots, grace: 1000 * grace, timeout: 1000 * timeout },
     ...{ tlsCa: more.tls_ca, tlsCert: more.tls_cert, tlsKey: more.tls_key, tokenFile: more.token_file },
     ...(more.store && { store: more.store }),
+    ...(more.only && { only: more.only }),
+    ...(more.cache_bytes && { cacheBytes: more.cache_bytes }),
     codec: more.sealed ? sealing : undefined,
     transport: more.library ? "node:http2" : "builtin",
   });

@@ -121,7 +121,10 @@ export interface ServeOptions extends ConnectOptions {
   /** Restricts the worker to these queues. Without the app's own, it takes only steps. */
   only?: readonly string[];
   slots?: number;
+  /** How many idle runs stay in memory. The default is 1,000. With 0, each workflow task replays its run. */
   cache?: number;
+  /** The budget for the histories of runs in memory. The default is 64 MiB. */
+  cacheBytes?: number;
   grace?: Duration;
   middleware?: readonly Middleware[];
 }

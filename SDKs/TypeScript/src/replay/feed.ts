@@ -8,6 +8,7 @@ import { EventType, type HistoryEvent } from "../wire/schema";
 import { encodingOf, take, unpack } from "../wire/values";
 import { PATCH_MARKER } from "./commands";
 import { apply } from "./events";
+import { checkPlace } from "./follower";
 import { recordedId } from "./ids";
 import { grantIn, Holder } from "./objects/holder";
 import type { PatchRecord } from "./patches";
@@ -77,6 +78,8 @@ export class Feed {
   /** A workflow task has decided on all events before its completion. */
   private readonly decidedId: number = 0;
   private readonly verdict?: Verdict;
+  /** A copy reads what other workers have decided since its last feed. */
+  private readonly isAdvance = this.run.isCopy && this.run.readId > 0;
   private index = 0;
 
   constructor(
@@ -87,8 +90,9 @@ export class Feed {
     for (const event of events) if (event.eventType === WORKFLOW_TASK_COMPLETED) this.decidedId = event.eventId;
     if (this.decidedId) run.hasRecordedRules = true;
     // The later tasks of a cached run are those of this very code.
-    if (run.readId) return;
-    lookAhead(run, events);
+    if (run.readId && !this.isAdvance) return;
+    if (!this.isAdvance) lookAhead(run, events);
+    else for (const event of events) if (event.eventType === MARKER_RECORDED) readMarker(run, event);
     if (this.decidedId && run.seen) this.verdict = new Verdict(run, run.seen, events, this.decidedId);
     run.awaitsVerdict = this.verdict !== undefined;
   }
@@ -116,6 +120,7 @@ export class Feed {
       if (eventType !== WORKFLOW_TASK_SCHEDULED && eventType !== WORKFLOW_TASK_STARTED) run.readId = eventId;
       run.isReplaying = eventId <= decidedId || eventType === EventType.WORKFLOW_EXECUTION_UPDATE_ACCEPTED;
       run.seen?.wokenBy(eventId);
+      if (this.isAdvance && eventType === EventType.ACTIVITY_TASK_SCHEDULED) checkPlace(run, event);
       apply(run, event);
       if (run.isAwake) {
         wokenId = eventId;

@@ -75,6 +75,8 @@ export class Format {
   readonly extendsWaits = this.number >= 3;
   /** A codec also encodes progress and the texts of failures, and values that have not passed it are refused. */
   readonly hasFullCodec = this.number >= 3;
+  /** A copy can read a history in parts: each part gets a verdict, and no code depends on the commands of later tasks. */
+  readonly advancesCopies = this.number >= 3;
 
   /** A value that would lose a part is refused. */
   readonly refusesLosses = this.isStrict;

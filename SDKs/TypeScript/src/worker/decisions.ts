@@ -39,7 +39,7 @@ type Completion = Init<api.RespondWorkflowTaskCompletedRequest> & { commands: In
 export interface TurnHost extends Host {
   readonly client: Client;
   readonly isStopping: boolean;
-  readonly options: { cache?: number };
+  readonly options: { cache?: number; cacheBytes?: number; slots?: number };
   readonly stickyQueue: Init<api.TaskQueue>;
   readonly deploymentOptions?: Init<api.WorkerDeploymentOptions>;
   readonly steps: {
@@ -184,8 +184,10 @@ export class Decisions {
     else this.reservedCount++;
   }
 
-  releaseSlots(): void {
+  /** Frees what the task has claimed, whether or not the server has stored it. */
+  release(): void {
     this.worker.steps.reservedCount -= this.reservedCount;
+    this.runs.cache.endTask(this.runId);
   }
 
   /** Whether `FinishStep` can carry them, without a call or an upload for which the result would wait. */

@@ -28,7 +28,11 @@ const RETURN_MILLISECONDS = 1_000;
 export interface Executor {
   readonly client: Client;
   readonly options: ServeOptions;
-  readonly runs: { readonly finishes: Finisher; findStep(task: PollActivityTaskQueueResponse): Promise<Step> };
+  readonly runs: {
+    readonly finishes: Finisher;
+    readonly cache: { rest(runId: string): void };
+    findStep(task: PollActivityTaskQueueResponse): Promise<Step>;
+  };
   readonly steps: { readonly late: Set<Execution>; forget(execution: Execution): void };
   bodyOf(step: Step): StepBody;
   report(workflowId: string, error: unknown): void;
@@ -60,7 +64,7 @@ export class Execution {
   constructor(
     private readonly worker: Executor,
     readonly lease: Lease,
-    private step?: Step,
+    public step?: Step,
   ) {}
 
   private advance(event: Event): void {
@@ -167,6 +171,7 @@ export class Execution {
 
   private async send(outcome: Outcome): Promise<void> {
     const { worker, lease, task } = this;
+    if (outcome.failure) worker.runs.cache.rest(task.workflowExecution.runId);
     if (outcome.failure && this.began === undefined) {
       outcome.failure.source = UNBEGUN_SOURCE;
       this.news = "unused hand-out";

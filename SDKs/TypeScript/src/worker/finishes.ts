@@ -97,6 +97,7 @@ export class Finishes implements Finisher {
       return undefined;
     const speculation = new Speculation(this.runs, runId, entry, entry.forecast, point);
     cache.take(runId);
+    cache.beginTask(runId, entry);
     this.speculations.set(runId, speculation);
     return speculation;
   }

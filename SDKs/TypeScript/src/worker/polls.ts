@@ -4,7 +4,7 @@ import type { Client } from "../client/client";
 import type { CallError } from "../errors";
 import { type AnswerOf, PASSING_CODES } from "../wire/channel";
 import type { Init } from "../wire/protobuf";
-import type { TaskQueue, WorkerDeploymentOptions } from "../wire/schema";
+import { type TaskQueue, TaskQueueKind, type WorkerDeploymentOptions } from "../wire/schema";
 
 const [POLL_COUNT_MIN, POLL_COUNT_MAX] = [4, 64];
 const WARNING_MILLISECONDS = 30_000;
@@ -26,6 +26,7 @@ export function openCountOf(all: { openCount: number }[]): number {
 }
 
 export class Polls<N extends PollName> {
+  readonly isSticky: boolean;
   openCount = 0;
   /** When its newest poll began. */
   sent = 0;
@@ -42,6 +43,7 @@ export class Polls<N extends PollName> {
     taskQueue: Init<TaskQueue>,
     private readonly taker: { poll(): void; take(task: AnswerOf<N>, sent: number): void },
   ) {
+    this.isSticky = taskQueue.kind === TaskQueueKind.STICKY;
     this.request = worker.client.encode<PollName>(name, {
       taskQueue,
       workerInstanceKey: worker.key,

@@ -1,15 +1,15 @@
 // Finds the run for a workflow task, a query or an attempt: in the cache, or by a replay.
 
-import { ignore, UsageError } from "../errors";
-import { Feed } from "../replay/feed";
+import { ignore } from "../errors";
 import { isolated, Variables } from "../replay/isolation";
 import { Step, ticketOf } from "../replay/operations";
-import { Run } from "../replay/run";
+import type { Run } from "../replay/run";
 import { duration } from "../wire/durations";
 import { decode, encode, has } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { Table } from "../wire/tables";
 import { Cache, type Entry } from "./cache";
+import { Copies } from "./copies";
 import type { TurnHost, WorkflowTask } from "./decisions";
 import { Disturbances } from "./disturbances";
 import { Finishes } from "./finishes";
@@ -27,7 +27,7 @@ const SHORTCUT_MILLISECONDS = 200;
 export class Runs {
   /** The stores around `serve`, with which each function begins. */
   readonly variables = new Variables();
-  readonly cache = new Cache(this.worker.options.cache);
+  readonly cache = new Cache(this.worker.options);
   readonly large = new LargeValues(this.worker.client);
   readonly turns = new Table<string, Turn>();
   readonly disturbances = new Disturbances(this.worker);
@@ -39,7 +39,7 @@ export class Runs {
   readonly versionFields: Buffer;
   readonly plainFields: Buffer;
   readonly stickyFields: Buffer;
-  private readonly replays = new Map<string, { current: Promise<Run>; next?: Promise<Run> }>();
+  private readonly copies: Copies = new Copies(this);
   private readonly shortcuts = new Table<string, { runId: string; resolve: (result?: api.Payloads) => void; seen: number }>();
 
   constructor(readonly worker: TurnHost) {
@@ -53,7 +53,7 @@ export class Runs {
   }
 
   freeCount(): number {
-    return TURN_COUNT_MAX - this.turns.size - this.replays.size;
+    return TURN_COUNT_MAX - this.turns.size - this.copies.replays.size;
   }
 
   /** The run may be ahead of its history. */
@@ -103,38 +103,9 @@ export class Runs {
     }
   }
 
-  /** Makes a copy of the run from a history that is read after this call. Callers share it. Its `mistake` is the error. */
-  private replay(workflowId: string, runId = ""): Promise<Run> {
-    const key = `${runId} ${workflowId}`;
-    const begin = (): Promise<Run> => {
-      const current = this.copy(workflowId, runId).finally(() => {
-        if (!this.replays.get(key)?.next) this.replays.delete(key);
-      });
-      this.replays.set(key, { current });
-      return current;
-    };
-    const known = this.replays.get(key);
-    if (known) known.next ??= known.current.then(begin);
-    return known?.next ?? begin();
-  }
-
-  private async copy(workflowId: string, runId: string): Promise<Run> {
-    const run = new Run(this.worker, workflowId, true);
-    try {
-      const events = await this.worker.client.history({ execution: { workflowId, runId } });
-      const largeByteCount = await this.large.load(workflowId, events);
-      await isolated(() => new Feed(run, events).advance(), this.variables);
-      const entry = { run, byteCount: run.room.byteCount, largeByteCount, startedId: 0, commandByteCount: 0 };
-      if (!runId) this.cache.put(`copy ${workflowId}`, entry);
-    } catch (error) {
-      run.stall(error);
-    }
-    return run;
-  }
-
-  /** A retry may reach any worker. One that lacks the step's closure gets it by a replay. */
+  /** A retry may reach any worker. One that lacks the step's closure gets it from a copy. */
   async findStep(task: api.PollActivityTaskQueueResponse): Promise<Step> {
-    const { workflowId, runId } = task.workflowExecution;
+    const { runId } = task.workflowExecution;
     const search = (run?: Run): Step | undefined => {
       // Code that does not fit may have given the body other values.
       if (run?.awaitsVerdict || (run?.mistake && run.rules.recordsSeen)) return undefined;
@@ -145,13 +116,9 @@ export class Runs {
       return step;
     };
     // The ticket of an assumed step proves that the server has stored it.
-    const cached = search(this.entryOf(runId)?.run) ?? search(this.cache.entries.get(`copy ${workflowId}`)?.run);
-    if (cached) return cached;
-    // After a repair the task names the former run, but its step is open in the current one.
-    const copy = await this.replay(workflowId);
-    const step = search(copy);
-    if (step) return step;
-    throw copy.mistake ?? new UsageError(`${task.activityId} is no open step: give Temporal's activities another queue`);
+    const cached = search(this.entryOf(runId)?.run);
+    if (cached) this.cache.hold(runId);
+    return cached ?? this.copies.findStep(task, search);
   }
 
   private async takeQuery(task: WorkflowTask): Promise<void> {
@@ -172,7 +139,7 @@ export class Runs {
 
   private async answerQuery(task: WorkflowTask, error: unknown, cached?: Run): Promise<void> {
     const { workflowId, runId } = task.workflowExecution;
-    const run = cached && !cached.mistake ? cached : await this.replay(workflowId, runId);
+    const run = cached && !cached.mistake ? cached : await this.copies.replay(workflowId, runId);
     let result = await isolated(async () => queryResult(run, task.query, error ?? run.mistake), this.variables);
     if (this.worker.client.settings.store) {
       result = await this.large.offload(workflowId, "WorkflowQueryResult", encode("WorkflowQueryResult", result)).then(

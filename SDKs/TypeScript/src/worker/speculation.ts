@@ -78,7 +78,7 @@ export class Speculation {
   end(response: FinishStepResponse | undefined, sent: number): void {
     if (response?.isDecided) this.confirm(response, sent);
     else this.discard();
-    this.decisions.releaseSlots();
+    this.decisions.release();
     for (const answer of this.queries) answer(response?.isDecided ? this.entry : undefined);
     if (this.next) this.runs.take(this.next.task, this.next.sent);
   }

@@ -6,10 +6,10 @@ import { isolated } from "../replay/isolation";
 import { Run } from "../replay/run";
 import { newFailure } from "../values/failures";
 import { moveTexts, readableText } from "../wire/codec";
-import type { Init } from "../wire/protobuf";
+import { encode, type Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import type { Table } from "../wire/tables";
-import type { Entry } from "./cache";
+import { type Entry, entryFor } from "./cache";
 import { COMPLETION_MILLISECONDS, Decisions, repeatMilliseconds, type Shared, type WorkflowTask } from "./decisions";
 import { expose, RECURRENCE_MILLISECONDS_MAX } from "./disturbances";
 import { lackOfRoom, sendsResults } from "./map-results";
@@ -26,7 +26,13 @@ export const COMPLETE = "RespondWorkflowTaskCompleted";
 function newEntry({ worker, disturbances, variables }: Shared, { workflowId, runId }: api.WorkflowExecution): Entry {
   const run = new Run(worker, workflowId);
   run.onDisturbed = (error) => variables.enter(() => disturbances.add(run, runId, error));
-  return { run, byteCount: 0, largeByteCount: 0, startedId: 0, commandByteCount: 0 };
+  return entryFor(run);
+}
+
+/** The event that tells the size of a history is on its last page. Until that is read, the first one stands for all. */
+function expectedByteCount({ history, nextPageToken, startedEventId }: WorkflowTask): number {
+  if (!nextPageToken.length) return history.events.at(-1)?.workflowTaskStartedEventAttributes.historySizeBytes ?? 0;
+  return Math.ceil((encode("History", history).length * startedEventId) / Math.max(1, history.events.length));
 }
 
 /** A function can throw a value whose properties throw in turn. That must not end the worker. */
@@ -77,6 +83,8 @@ export class Turn {
     const continues =
       entry?.startedId === task.previousStartedEventId && this.firstId > 1 && this.firstId <= entry.run.readId + 3;
     this.entry = continues ? entry : newEntry(runs, task.workflowExecution);
+    if (!continues) this.entry.byteCount = expectedByteCount(task);
+    runs.cache.beginTask(this.runId, this.entry);
     this.decisions = new Decisions(runs, this.runId, this.entry, task.startedEventId);
   }
 
@@ -121,8 +129,8 @@ export class Turn {
       else this.fail(readable(error));
       runs.release(runId);
     }
-    decisions.releaseSlots();
     runs.turns.delete(runId);
+    decisions.release();
     if (this.next) runs.take(this.next.task, this.next.sent);
   }
 

@@ -24,7 +24,7 @@ import { Presence } from "./presence";
 import { Runs } from "./runs";
 import { Steps } from "./steps";
 
-export const SERVE_OPTIONS = [...CONNECT_OPTIONS, "queues", "only", "slots", "cache", "grace", "middleware"];
+export const SERVE_OPTIONS = [...CONNECT_OPTIONS, "queues", "only", "slots", "cache", "cacheBytes", "grace", "middleware"];
 const TICK_MILLISECONDS = 100;
 // How often a worker asks for the limits of its namespace.
 const LIMITS_MILLISECONDS = 30_000;
@@ -65,6 +65,8 @@ export class Worker implements Host {
   private readonly polls: Polls<"PollWorkflowTaskQueue">[] = [];
   private timers: NodeJS.Timeout[] = [];
   private ticked = Infinity;
+  /** Whether a lack of room has held a poll back. */
+  private isShort = false;
   private unwatch = ignore;
   private declarations?: Declarations;
   private presence?: Presence;
@@ -78,7 +80,10 @@ export class Worker implements Host {
   ) {
     if (typeof options.queues === "string")
       throw new UsageError(`the option \`queues\` is a string: pass an array of names, such as ["${options.queues}"]`);
-    if ((options.slots ?? 1) < 1) throw new UsageError(`the option \`slots\` is ${options.slots}, and must be at least 1`);
+    for (const name of ["slots", "cacheBytes"] as const) {
+      if (!((options[name] ?? 1) >= 1))
+        throw new UsageError(`the option \`${name}\` is ${options[name]}, and must be at least 1`);
+    }
     if (!app.definitions.size && !app.classes.size)
       throw new UsageError(`the app '${app.queue}' has no functions: import their modules first, or use connect`);
     if (app.build && isDeployed) {
@@ -90,6 +95,9 @@ export class Worker implements Host {
     }
     this.steps = new Steps(this, this.slotCount);
     this.runs = new Runs(this);
+    this.runs.cache.onRoom = () => {
+      if (this.isShort) this.poll();
+    };
   }
 
   checked(packed: api.Payloads, what: string): api.Payloads {
@@ -99,7 +107,8 @@ export class Worker implements Host {
   /** With builds, only the server knows which one is current. */
   takesStart(definition: Definition): boolean {
     const takesRuns = this.polls.length > 0 && this.isDeployed && !this.isStopping;
-    return takesRuns && Boolean(definition.body) && !this.deploymentOptions && this.runs.freeCount() > 0;
+    const hasRoom = this.runs.freeCount() > 0 && this.runs.cache.pollCount(false) > 0;
+    return takesRuns && Boolean(definition.body) && !this.deploymentOptions && hasRoom;
   }
 
   bodyOf(step: Step): StepBody {
@@ -158,12 +167,17 @@ export class Worker implements Host {
     this.ticked = now;
     this.steps.tick(now);
     this.runs.releaseQuiet(now);
-    this.poll();
+    this.runs.cache.tick(now, this.steps.attempts);
+    this.poll(true);
     this.presence?.tick(now);
   }
 
-  private poll(): void {
-    for (const polls of this.polls) polls.open(this.runs.freeCount() - polls.openCount);
+  private poll(isTick = false): void {
+    const { runs } = this;
+    for (const polls of this.polls) {
+      polls.open(Math.min(runs.freeCount(), runs.cache.pollCount(polls.isSticky, isTick)) - polls.openCount);
+    }
+    this.isShort = this.polls.some((one) => one.openCount < one.wantedCount);
   }
 
   /** The server ends the polls. A poll that the worker cancelled could lose a task that is on its way. */

@@ -117,7 +117,7 @@ final class EndTests: XCTestCase {
         }
         XCTAssertEqual(
             try cluster.run(run).stalled,
-            "a call is refused: the result of the run, or the input of the next one: 2002 bytes of a payload; at most 1000 are allowed"
+            "a call is refused: the result of the run, or the input of the next one: 2002 bytes of a payload; at most 1000 are allowed: set `store` for large values in all nodes, workers and clients"
         )
     }
 

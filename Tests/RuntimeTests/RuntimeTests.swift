@@ -451,8 +451,8 @@ final class RuntimeTests: XCTestCase {
         XCTAssertEqual(
             try runs.map { try cluster.outcome($0) + cluster.run($0).stalled },
             [
-                "failed step \"large\" failed after 1 attempt: its result cannot be stored: the result has 2002 bytes; at most 1000 are allowed",
-                "running a value cannot be stored as the run's result: the result has 2002 bytes; at most 1000 are allowed",
+                "failed step \"large\" failed after 1 attempt: its result cannot be stored: the result has 2002 bytes; at most 1000 are allowed: set `store` for large values in all nodes, workers and clients",
+                "running a value cannot be stored as the run's result: the result has 2002 bytes; at most 1000 are allowed: set `store` for large values in all nodes, workers and clients",
                 "running the history is full: the run has reached the limit of 20 checkpoints",
                 "running the history is full, and cannot take \"more\": 10400 bytes of a run's history; at most 10000 are allowed",
             ])

@@ -19,6 +19,7 @@ final class ActionCoverageTests: XCTestCase {
         ("DecideLostAttempt", "Its action needs a restore, as in the plan `doubts` of `CommandCoverageTests`."),
         ("ReleaseRestoredWork", "Its action comes with backups, as in `RestoredWorkTests`."),
         ("LiftOverride", "It needs workers that declare, and an override, as in `DeclarationDrill`."),
+        ("OwnerService/", "The runtime of a remote owner calls these, as in `RemoteOwnerTests`."),
         ("RecordWorkerHeartbeat", "It changes only a list in the leader's memory."),
         ("RespondActivityTaskCanceledById", "Its action succeeds only just after a request to cancel, which is rare."),
     ]

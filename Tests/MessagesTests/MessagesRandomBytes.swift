@@ -95,7 +95,7 @@ extension RandomValues {
         case .message:
             guard let inner = field.descriptor else { return [0] }
             return counted(message(inner.assumingMemoryBound(to: ProtobufCMessageDescriptor.self)))
-        case .string: return counted(Array((Self.texts[name] ?? text()).utf8))
+        case .string: return counted(Array((Self.texts[name.hasSuffix("_run_ids") ? "run_id" : name] ?? text()).utf8))
         case .bytes: return counted(bytes())
         case .enum:
             guard let description = field.descriptor?.assumingMemoryBound(to: ProtobufCEnumDescriptor.self) else {

@@ -142,8 +142,9 @@ extension Advice {
     /// - Parameter copy: the verdict on a new start, if a saga has compensated.
     /// - Parameter left: what may still be in effect, which a dismissal must not hide.
     init(on plan: RepairPlan, of run: Execution, copy: RepairPlan?, left: [String]) {
-        // The plan has only those that a repair would drop.
-        let undo = plan.compensationSummary.map { copy?.compensationSummary ?? $0 }
+        // The plan has only those that a repair would drop, but it names the children in which they ran.
+        let hasAll = plan.items(.compensated).count >= copy?.items(.compensated).count ?? 0
+        let undo = plan.compensationSummary.map { hasAll ? $0 : copy?.compensationSummary ?? $0 }
         let doubt = undo ?? plan.doubts
         let parent = run.state.parent.map { "First see what has become of its parent '\($0.execution.workflowID)'. " }
         let settle = "\(parent ?? "")Once you have settled it by hand, dismiss it"

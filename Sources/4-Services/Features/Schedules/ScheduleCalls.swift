@@ -182,7 +182,7 @@ struct ScheduleCalls {
         // A host declares its schedules before it announces its code.
         let declared = definition.functionVersion > 0 ? definition.functionVersion : nil
         guard let version = workflows.hosts.highestVersion(of: type, in: namespace) ?? declared else {
-            return "node \(workflows.node.id) has no Swift workflow '\(type)': check the name, or register it"
+            return workflows.hosts.refusal(of: type, version: nil, in: namespace)
         }
         definition.functionVersion = version
         let isTooLong = start.workflowID.utf8.count > workflows.node.limits.workflow.identifierByteCountMax

@@ -82,9 +82,8 @@ package final class CodeHosts {
         return hosts.isEmpty ? own : RunOwner(node: hosts[startCount % hosts.count], incarnation: 0)
     }
 
-    /// For the refusal of an unknown type.
     /// Why the start of a type that no host has ever had is refused.
-    func refusal(of type: String, version: UInt32?, in name: String) -> String {
+    package func refusal(of type: String, version: UInt32?, in name: String) -> String {
         "workflow type '\(type)'\(version.map { " version \($0)" } ?? "") is not registered in the namespace '\(name)': "
             + "start a Swift worker of that namespace, or a node, that has it. Registered are: \(knownTypes(in: name))"
     }

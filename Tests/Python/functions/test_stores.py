@@ -127,10 +127,10 @@ def test_a_message_with_too_many_bytes_is_refused_before_any_download():
         asyncio.run(transfers.Transfers(None, None).resolve(packed, 0))
 
 
-def test_large_runs_evict_only_each_other():
-    runs = cache.Cache(10)
-    for name, size, left in ("a", 0, "a"), ("b", 300, "ab"), ("c", 200, "abc"), ("d", 100, "acd"), ("e", 600, "ae"), ("f", 0, "aef"):
-        runs.put(name, cache.Entry(SimpleNamespace(evict=lambda: None), large_byte_count=size << 20))
+def test_an_eighth_of_large_values_counts_toward_the_budget():
+    runs = cache.Cache(10, 64 << 20, 1)
+    for name, size, left in ("a", 0, "a"), ("b", 300, "ab"), ("c", 200, "abc"), ("d", 100, "cd"), ("e", 600, "e"), ("f", 0, "f"):
+        runs.put(name, cache.Entry(SimpleNamespace(evict=lambda: None, is_copy=True, hold_count=0), large_byte_count=size << 20))
         assert "".join(runs.entries) == left
 
 

@@ -6,6 +6,9 @@ extension Rules {
     /// Before: the task was queued at once, so workers left it to time out.
     package var pacesStalls: Bool { isLevel11 }
 
+    /// The outcomes of all that a function has open can wait for the end of its workflow task. Before: 100 events failed the task.
+    var buffersFanOuts: Bool { isLevel11 }
+
     /// A job may answer only the paused steps of one cause. Before: a node would drop that cause, and answer all.
     package var answersByCause: Bool { isLevel11 }
 

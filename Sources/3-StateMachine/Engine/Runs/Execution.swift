@@ -114,10 +114,7 @@ public final class Execution {
         var time = firstTime
         if workflowTask.isStarted, !change.injectedBugs.contains(.appendsDuringTasks) {
             for attributes in events { buffer(attributes, time: time.take(), links: links, change) }
-            if state.bufferedEvents.count > Self.bufferedEventCountMax || bufferedByteCount > Self.bufferedByteCountMax
-            {
-                workflowTask.interrupt(&change)
-            }
+            if isBufferOverfull(change.rules) { workflowTask.interrupt(&change) }
             return
         }
         let isTransient = workflowTask.dropIfTransient()
@@ -298,6 +295,16 @@ public final class Execution {
     static let bufferedEventCountMax = 100
     /// Payloads of the events that arrive during a workflow task. Beyond this, the task fails and is repeated.
     static let bufferedByteCountMax = 2 << 20
+    /// The same for a durable function. Each of the steps and children that the SDKs keep open adds up to 2 events.
+    static let functionBufferedEventCountMax = 4_096
+    /// The payloads of these events.
+    static let functionBufferedByteCountMax = 16 << 20
+
+    private func isBufferOverfull(_ rules: Rules) -> Bool {
+        let isWide = rules.buffersFanOuts && sdk.isOfFunction
+        return state.bufferedEvents.count > (isWide ? Self.functionBufferedEventCountMax : Self.bufferedEventCountMax)
+            || bufferedByteCount > (isWide ? Self.functionBufferedByteCountMax : Self.bufferedByteCountMax)
+    }
 
     func endIfTooLong(_ change: inout Change) {
         let limits = keptLimits

@@ -305,6 +305,11 @@ package final class EngineMachine: StateMachine {
         guard awaitsFetch || anticipated.count > 0 else { return Needs() }
         var needs = blockedNeeds()
         if awaitsFetch, needs.count == 0 { awaitsFetch = false }
+        if awaitsFetch, case .execution(.advance(let advance), _, _, _)? = waiting.first?.content {
+            // A small cache remembers few absent names.
+            let countMax = min(Self.fetchedCountMax, limits.cachedRunCountMax / 32)
+            engine.anticipateChildren(of: advance.run, countMax: countMax, &needs)
+        }
         for place in waiting.indices.dropFirst() where awaitsFetch && !waiting[place].isReady {
             guard needs.count < Self.fetchedCountMax else { break }
             let before = needs.count

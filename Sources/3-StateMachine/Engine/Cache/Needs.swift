@@ -115,6 +115,15 @@ extension ExecutionMachine {
         for name in objects.companions(of: .none, run, in: namespace) { need(name, at: time, &needs) }
     }
 
+    /// An entry starts one child at most, so each child would wait for a fetch of its own. This adds what the next entries need.
+    package func anticipateChildren(of index: LogIndex, countMax: Int, _ needs: inout Needs) {
+        guard let run = cache[index] else { return }
+        for message in run.outbox.messages.prefix(countMax) {
+            guard let content = message.content, case .startChild = content else { continue }
+            for name in run.outbox.names(for: content) { need(name, at: newestMilliseconds, &needs) }
+        }
+    }
+
     @discardableResult
     func need(_ name: RunName, at milliseconds: Int64, _ needs: inout Needs) -> Execution? {
         if let run = cache[name] { return exists(run, at: milliseconds) ? run : nil }

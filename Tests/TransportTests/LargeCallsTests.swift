@@ -11,8 +11,9 @@ final class LargeCallsTests: XCTestCase {
     private var forbidsRepetition = false
 
     /// It has room for four large messages each way.
-    private func rig() throws -> Rig {
+    private func rig(outboundByteCountMax: Int = WireLimits().outboundByteCountMax) throws -> Rig {
         var limits = WireLimits()
+        limits.outboundByteCountMax = outboundByteCountMax
         (limits.largeRequestByteCountMax, limits.unreadAnswerByteCountMax) = (1_000_000, 900_000)
         (limits.bulkByteCountPerTurnMax, limits.connectionWindowByteCount) = (300_000, 1 << 20)
         let rig = try Rig(server: limits)
@@ -137,6 +138,21 @@ final class LargeCallsTests: XCTestCase {
         XCTAssertEqual(streams.filter { peer.fields(stream: $0)["grpc-status"] == "0" }.count, 19)
         XCTAssertEqual(rig.server.openCallCount, 0)
         XCTAssertEqual(rig.server.context.repeatedReads.grantedByteCount, 0)
+    }
+
+    func test_theReadsOfManyConnectionsLeaveHalfOfTheOutputToOtherCalls() throws {
+        let rig = try rig(outboundByteCountMax: 4_000_000)
+        let peers = (0..<40).map { _ in rig.rawClient() }
+        for peer in peers { _ = rig.request(peer, RawPeer.requestFields("/s/Read"), stream: 1) }
+        XCTAssertLessThan(rig.server.context.outboundByteCount, 3_000_000)
+        XCTAssertEqual(rig.unary("/echo.Echo/Unary", large), .success(large))
+        for peer in peers {
+            peer.send(RawPeer.FrameType.settings, stream: 0, [0, 4, 0x7F, 0, 0, 0])
+            peer.send(RawPeer.FrameType.windowUpdate, stream: 0, [0x7F, 0, 0, 0])
+        }
+        rig.world.run()
+        rig.world.advance(milliseconds: 100)
+        XCTAssertEqual(peers.count { $0.fields(stream: 1)["grpc-status"] == "0" }, 40)
     }
 
     func test_aTurnAnswersOnlyAFewLargeReads() throws {

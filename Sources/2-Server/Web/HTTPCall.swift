@@ -14,6 +14,7 @@ final class HTTPCall: ServiceCall {
     private(set) var isCancelled = false
     let deadline: Nanoseconds?
     var principal: [UInt8] = []
+    private(set) var isRepeated = false
 
     private let exchange: HTTPExchange
     private let caller: Caller
@@ -21,6 +22,9 @@ final class HTTPCall: ServiceCall {
     private let transcoder: Transcoder
     private var timer: (any ScheduledTimer)?
     private var hasEnded = false
+    /// Passes the request to the router. It stays as long as the call may have to run again.
+    private var deliver: (() -> Void)?
+    private var isPostponed = false
 
     init(
         _ exchange: HTTPExchange, of caller: Caller, answer: MessageType?, _ transcoder: Transcoder, _ clock: any Clock
@@ -49,8 +53,26 @@ final class HTTPCall: ServiceCall {
     var clientName: String { caller.metadata["client-name"] ?? "" }
     var obstacleToWaiting: GRPCStatus? { exchange.obstacleToWaiting }
 
+    func begin(_ method: Method, request: [UInt8], in router: Router) {
+        if method.isRepeatable { deliver = { [self] in router.receive(self, of: method, request: request) } }
+        router.receive(self, of: method, request: request)
+    }
+
+    func forbidRepetition() { deliver = nil }
+
+    func postpones(answerByteCount: Int) -> Bool {
+        guard let deliver else { return isPostponed }
+        isPostponed = exchange.postpones(answerByteCount: answerByteCount) { [self] in
+            isPostponed = false
+            isRepeated = true
+            deliver()
+        }
+        if isPostponed { (self.deliver, onCancel) = (nil, nil) }
+        return isPostponed
+    }
+
     func respond(_ bytes: [UInt8]) {
-        guard !hasEnded else { return }
+        guard !hasEnded, !postpones(answerByteCount: bytes.count) else { return }
         exchange.record?.didSucceed(answer: bytes)
         guard let answerType else { return fail(.internalError, "the answer of \(caller.path) has no descriptor") }
         do throws(JSONFailure) {
@@ -82,7 +104,7 @@ final class HTTPCall: ServiceCall {
     private func end() {
         hasEnded = true
         timer?.cancel()
-        (onCancel, timer) = (nil, nil)
+        (onCancel, timer, deliver) = (nil, nil, nil)
     }
 }
 

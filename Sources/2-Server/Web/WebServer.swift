@@ -137,7 +137,7 @@ package final class WebServer {
                 request = try transcoder.setting(match.bindings, in: request, type)
                 if method.path == Self.startPath { Self.askForSeed(in: &request) }
                 call.principal = router.identify?(caller) ?? []
-                router.receive(call, of: method, request: request)
+                call.begin(method, request: request, in: router)
             } catch {
                 call.fail(.invalidArgument, error.description)
             }

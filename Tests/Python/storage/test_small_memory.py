@@ -2,12 +2,19 @@
 
 import json
 import os
+import re
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
+import objects_pb2
+import objects_pb2_grpc
 import pytest
 import raftoral_pb2 as pb
 
+from support import http_client
 from support.many_runs import LoadedNode
 from support.nodes import PATIENCE, json_payload, wait_for
+from support.object_player import ObjectPlayer
 from support.temporal_player import command, payloads
 
 FINISH = command("complete_workflow_execution")
@@ -101,6 +108,47 @@ def test_a_long_history_on_disk_is_read_in_pages_and_reset(loaded):
     second = player.call("ResetWorkflowExecution", workflow_execution=player.execution, workflow_task_finish_event_id=4).run_id
     assert second != first and signals(second, 0) == notes
     assert player.task().workflow_execution.run_id == second
+
+
+def test_the_children_of_one_task_share_their_fetches(loaded):
+    loaded.player.start()
+    loaded.restart()
+    task = loaded.player.task()
+    before = loaded.metric("raftoral_cache_fetches_total")
+    names = [f"child-{number}" for number in range(400)]
+    starts = [command("start_child_workflow_execution", workflow_id=name, workflow_type={"name": "Child"}) for name in names]
+    loaded.player.complete(task, *starts)
+    wait_for("all children run", lambda: loaded.count("WorkflowType = 'Child'") == len(names))
+    assert loaded.metric("raftoral_cache_fetches_total") - before < 20
+
+
+def read_by_grpc(loaded, count):
+    stub = objects_pb2_grpc.ObjectServiceStub(loaded.node.channel)
+    request = objects_pb2.ReadObjectRequest(namespace="default", object_class="Account", key="main")
+    reads = [stub.ReadObject.future(request, timeout=PATIENCE) for _ in range(count)]
+    return [reads.pop().result().ByteSize() for _ in range(count)]
+
+
+def read_by_http(loaded, count):
+    body = json.dumps({"namespace": "default", "objectClass": "Account", "key": "main"}).encode()
+
+    def read(_):
+        answer = http_client.send(loaded.node, "POST", "/api/rpc/raftoral.ObjectService/ReadObject", body)
+        assert answer.status == 200, answer.body[:300]
+        return len(answer.body)
+
+    with ThreadPoolExecutor(count) as pool:
+        return list(pool.map(read, range(count)))
+
+
+@pytest.mark.parametrize("read", [read_by_grpc, read_by_http])
+def test_many_readers_of_one_large_state_wait_instead_of_filling_the_memory(loaded, read):
+    ObjectPlayer(loaded.node.channel).put("main", os.urandom(450_000).hex())
+    sizes = read(loaded, 300)
+    assert len(set(sizes)) == 1 and sizes[0] > 900_000
+    assert loaded.metric("raftoral_wire_postponed_reads_total") > 0
+    status = Path(f"/proc/{loaded.node.process.pid}/status").read_text()
+    assert int(re.search(r"VmHWM:\s+(\d+)", status)[1]) <= 256 << 10
 
 
 def test_swift_workflows_wait_on_disk(loaded):

@@ -38,4 +38,17 @@ extension HTTP2Context {
         onOutputExceeded()
         return false
     }
+
+    /// Reads can wait, so they leave half of the room for output to the calls that cannot run again.
+    var hasRoomForReads: Bool {
+        if outboundByteCount + unsentByteCount <= limits.outboundByteCountMax / 2 { return true }
+        onOutputExceeded()
+        return false
+    }
+
+    /// Whether a read may get an answer of this size now. If so, the answer counts for this turn.
+    func admitsAnswer(byteCount: Int) -> Bool {
+        (byteCount <= LargeMessageQueue.smallRequestByteCountMax || hasRoomForReads)
+            && budgets.answering.takeAnySize(byteCount, turn: turnNumber)
+    }
 }

@@ -65,7 +65,7 @@ struct WaitingReservations {
 ///
 /// TLS, gzip and decoding stay on the loop, with a budget for each turn. Passing work to a thread and back costs about
 /// 60 µs, many times the work of a usual call, and each message in its queue would take memory.
-final class LargeMessageQueue {
+final class LargeMessageQueue: TimerQueueMember {
     /// A larger request of a unary call waits until the server has room for it.
     static let smallRequestByteCountMax = 64 << 10
     /// A large message counts against that room for at most this time, so that slow senders and long waits block no other calls.
@@ -74,19 +74,38 @@ final class LargeMessageQueue {
     /// Decoded JSON takes up to about so many times the memory of its text.
     static let jsonExpansion = 4
 
+    /// How often a closed queue checks whether it has opened.
+    private static let reopeningMilliseconds: UInt64 = 5
+
+    var timerIndex = -1
     private unowned let context: HTTP2Context
     private let byteCountMax: Int
+    private let isOpen: () -> Bool
     private(set) var grantedByteCount = 0
     private var order: Deque<ObjectIdentifier> = []
     private var waiting: [ObjectIdentifier: WaitingReservations] = [:]
 
-    init(_ context: HTTP2Context, byteCountMax: Int) {
-        (self.context, self.byteCountMax) = (context, max(1, byteCountMax))
+    /// - Parameter isOpen: while it is false, no call proceeds.
+    init(_ context: HTTP2Context, byteCountMax: Int, while isOpen: @escaping () -> Bool = { true }) {
+        self.context = context
+        self.byteCountMax = max(1, byteCountMax)
+        self.isOpen = isOpen
     }
+
+    private func hasRoom() -> Bool {
+        guard grantedByteCount < byteCountMax else { return false }
+        if isOpen() { return true }
+        if timerIndex < 0 {
+            context.timers.set(self, at: context.clock.now + .milliseconds(Self.reopeningMilliseconds))
+        }
+        return false
+    }
+
+    func timerFired() { advance() }
 
     /// The call proceeds before this returns if there is room.
     func add(_ reservation: Reservation, of connection: AnyObject) {
-        if order.isEmpty, grantedByteCount < byteCountMax { return grant(reservation) }
+        if order.isEmpty, hasRoom() { return grant(reservation) }
         let key = ObjectIdentifier(connection)
         if waiting[key] == nil { order.append(key) }
         waiting[key, default: WaitingReservations()].append(reservation)
@@ -120,7 +139,7 @@ final class LargeMessageQueue {
     }
 
     private func advance() {
-        while grantedByteCount < byteCountMax, let key = order.popFirst() {
+        while !order.isEmpty, hasRoom(), let key = order.popFirst() {
             let next = waiting[key]?.popFirst()
             if waiting[key]?.isEmpty == false { order.append(key) } else { waiting[key] = nil }
             if let next { grant(next) }

@@ -53,8 +53,7 @@ public final class UnaryCall: ServerCall {
             case .unary(let handler) = route.kind
         else { return isPostponed }
         if connection.unread.admitsRead(on: connection),
-            answerTurn == context.turnNumber
-                || context.budgets.answering.takeAnySize(byteCount, turn: context.turnNumber)
+            answerTurn == context.turnNumber || context.admitsAnswer(byteCount: byteCount)
         {
             answerTurn = context.turnNumber
             return false

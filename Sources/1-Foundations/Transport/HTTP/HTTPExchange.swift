@@ -37,6 +37,10 @@ package final class HTTPExchange {
     private var onBody: (([UInt8]) -> Void)?
     /// The method that the exchange counts as a call of.
     var route: Route?
+    /// Of a read whose answer has had to wait.
+    private var reservation: Reservation?
+    /// The turn whose budget the answer has been counted for.
+    private var answerTurn: UInt64 = 0
 
     init(_ head: HTTPRequestHead, on carrier: any HTTPCarrier, _ transport: any Connection, _ context: HTTP2Context) {
         self.head = head
@@ -71,6 +75,24 @@ package final class HTTPExchange {
         guard let carrier else { return }
         onBody = completion
         carrier.startBody()
+    }
+
+    /// Returns true if this is a read, and there is no room for such an answer now. Then `proceed` runs when there is, unless the
+    /// exchange ends before. A read waits only once.
+    package func postpones(answerByteCount byteCount: Int, until proceed: @escaping () -> Void) -> Bool {
+        guard byteCount > WireLimits.callOverheadByteCount, route?.policy.isRepeatable == true, reservation == nil,
+            let carrier, answerTurn != context.turnNumber
+        else { return false }
+        if context.admitsAnswer(byteCount: byteCount) {
+            answerTurn = context.turnNumber
+            return false
+        }
+        context.counters.postponedReadCount += 1
+        let read = Reservation(byteCount: byteCount, proceed: proceed)
+        reservation = read
+        // The handler must have forgotten the call before it gets it again.
+        context.postpone { [context] in context.repeatedReads.add(read, of: carrier) }
+        return true
     }
 
     /// - Parameter code: what the call counts as in the metrics of its method, and in its record.
@@ -113,6 +135,7 @@ package final class HTTPExchange {
 
     private func end(_ code: GRPCCode) {
         record.take()?.end(code)
+        reservation.take()?.end()
         route?.metrics.ended(code, after: context.clock.now - startTime, isTimed: true)
         (carrier, onBody, onCancel, onDismissal) = (nil, nil, nil, nil)
     }

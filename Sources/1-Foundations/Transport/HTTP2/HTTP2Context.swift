@@ -25,7 +25,9 @@ final class HTTP2Context {
     private(set) lazy var clientRequests = LargeMessageQueue(self, byteCountMax: limits.largeRequestByteCountMax)
     /// Apart, so that a flood of starts does not make tasks time out.
     private(set) lazy var workerRequests = LargeMessageQueue(self, byteCountMax: limits.largeRequestByteCountMax)
-    private(set) lazy var repeatedReads = LargeMessageQueue(self, byteCountMax: limits.unreadAnswerByteCountMax)
+    private(set) lazy var repeatedReads = LargeMessageQueue(self, byteCountMax: limits.unreadAnswerByteCountMax) {
+        [unowned self] in hasRoomForReads
+    }
     var budgets: (reading: TurnBudget, decoding: TurnBudget, answering: TurnBudget, writing: TurnBudget)
     /// Of the turn that is under way, from 1: what happens before its end belongs to it.
     private(set) var turnNumber: UInt64 = 1

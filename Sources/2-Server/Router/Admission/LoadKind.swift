@@ -39,10 +39,7 @@ extension Method {
     }
 
     /// A read that this node answers by itself, and that has no effect.
-    package var isRepeatable: Bool {
-        (role == .reader || role == .readerOrWorker) && node == .any
-            && ["Get", "List", "Describe", "Search", "Export", "Poll"].contains { [name] in name.hasPrefix($0) }
-    }
+    package var isRepeatable: Bool { (role == .reader || role == .readerOrWorker) && node == .any }
 
     var isHeartbeat: Bool { role == .worker && name == "RecordActivityTaskHeartbeat" }
     /// Its caller asks again after an empty message.

@@ -43,12 +43,13 @@ static int release_pages(struct dl_phdr_info *object, size_t size, void *unused)
 // Null unless the program links jemalloc.
 extern int mallctl(const char *name, void *old, size_t *old_size, void *value, size_t size) __attribute__((weak));
 
-void raftoral_release_memory(void) {
+void raftoral_release_heap(void) {
     // 4096 is MALLCTL_ARENAS_ALL: jemalloc(3), "MALLCTL NAMESPACE".
     if (mallctl) (void)mallctl("arena.4096.purge", NULL, NULL, NULL, 0);
     else malloc_trim(0);
-    dl_iterate_phdr(release_pages, NULL);
 }
+
+void raftoral_release_program(void) { dl_iterate_phdr(release_pages, NULL); }
 
 int raftoral_open_wake(void) { return eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK); }
 

@@ -36,9 +36,12 @@ int raftoral_allocate(int descriptor, off_t offset, off_t byte_count);
 /// sync_file_range.
 int raftoral_write_back(int descriptor, off_t offset, off_t byte_count, int waits);
 
-/// Releases the memory that is free in the heap, and unmaps the pages of the program and its libraries: those that
-/// are needed again come back from the system's memory, and those that only the start needed do not.
-void raftoral_release_memory(void);
+/// Releases the memory that is free in the heap. Any thread may call it.
+void raftoral_release_heap(void);
+
+/// Unmaps the pages of the program and its libraries: those that are needed again come back from the system's memory, and
+/// those that only the start needed do not.
+void raftoral_release_program(void);
 
 /// A descriptor that is readable from `raftoral_send_wake`, by any thread, to `raftoral_take_wake`; -1 and errno when there
 /// is none.

@@ -9,7 +9,7 @@ extension Limits {
         return Int((min(max(bytes, 0), 0x1p60) / 0x1p20).rounded()) << 20
     }
 
-    /// Sizes the caches for a node that is to take about so much memory, at least `memoryByteCountMin`.
+    /// Sizes the caches and the buffers for a node that is to take about so much memory, at least `memoryByteCountMin`.
     public mutating func fit(memoryByteCount: Int) {
         let defaults = Limits()
         let fixed = Self.fixedByteCount
@@ -25,5 +25,19 @@ extension Limits {
         node.imageHeldByteCountMax = node.keptByteCount
         node.storeByteCount = max(4 << 20, UInt64(scaled(Int(defaults.node.storeByteCount))))
         node.unstoredByteCountMax = max(32 << 20, UInt64(scaled(Int(defaults.node.unstoredByteCountMax))))
+        fitCalls(memoryByteCount: max(memoryByteCount, Self.memoryByteCountMin))
+    }
+
+    /// What callers can make a node hold shrinks in proportion to its memory.
+    private mutating func fitCalls(memoryByteCount: Int) {
+        let defaults = Limits()
+        let limits: [WritableKeyPath<Limits, Int>] = [
+            \.wire.openCallByteCountMax, \.wire.inboundByteCountMax, \.wire.outboundByteCountMax,
+            \.node.pendingProposalByteCountMax, \.node.pendingQueryByteCountMax,
+        ]
+        for limit in limits {
+            self[keyPath: limit] = defaults[keyPath: limit] * memoryByteCount / Self.memoryByteCountDefault
+        }
+        wire.outboundByteCountPerConnectionMax = min(wire.outboundByteCountPerConnectionMax, wire.outboundByteCountMax)
     }
 }

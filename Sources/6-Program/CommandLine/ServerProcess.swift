@@ -102,6 +102,7 @@ final class ServerProcess {
 
     private func start() async {
         let process = LoopBound(self, to: loop)
+        ProcessMemory.keep(within: settings.configuration.limits.memoryByteCount, on: loop)
         do {
             var replaced: (record: StandbyRecord, end: ObjectHeader)?
             if let options = settings.standby {

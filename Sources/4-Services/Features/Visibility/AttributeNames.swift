@@ -76,7 +76,7 @@ struct AttributeNames {
         let (registered, namespace) = (scope.registered, scope.namespace)
         (self.registered, columns) = (registered, namespace.kind.columns)
         var unknown: [String] = []
-        for name in filter.root.terms.map(\.name) where registered[name] == nil && Self.system[name] == nil {
+        for name in filter.root.terms.map(\.name) where registered[name] == nil && !Self.isBuiltIn(name) {
             guard columns[name] == nil else { continue }
             if try AttributeIndex.has(name, in: namespace, database) { used.insert(name) } else { unknown.append(name) }
         }

@@ -23,7 +23,7 @@ package enum Logic<Term: Sendable>: Sendable {
     package var terms: [Term] {
         switch self {
         case .term(let term): [term]
-        case .all(let parts), .any(let parts): parts.flatMap(\.terms)
+        case .all(let parts), .any(let parts): parts.flatMap { $0.terms }
         }
     }
 
@@ -34,7 +34,7 @@ package enum Logic<Term: Sendable>: Sendable {
     package var levelCount: Int {
         switch self {
         case .term: 0
-        case .all(let parts), .any(let parts): 1 + (parts.map(\.levelCount).max() ?? 0)
+        case .all(let parts), .any(let parts): 1 + (parts.map { $0.levelCount }.max() ?? 0)
         }
     }
 

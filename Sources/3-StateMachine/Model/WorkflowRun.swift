@@ -367,7 +367,7 @@ extension WorkflowRun {
     /// The history has them.
     package func dropRecords() {
         droppedRecordCount += records.count
-        for record in records where record.isValue { lastValues[record.key] = record }
+        for place in records.indices where records[place].isValue { lastValues[records[place].key] = records[place] }
         records = []
         objects.arguments = []
         objects.state = nil

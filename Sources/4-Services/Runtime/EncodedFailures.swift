@@ -63,20 +63,20 @@ extension RunExecution {
         return "\(cause) \(own)"
     }
 
-    /// Nil: the run stalls.
-    func decoded(_ stored: HistoryEvent) -> HistoryEvent? {
-        guard let codec else { return stored }
-        var record = stored
+    /// False: the run stalls.
+    func decode(_ record: inout HistoryEvent) -> Bool {
+        guard let codec else { return true }
+        let stored = record
         do {
             // Only the code itself records these kinds.
             let isTaken = calls.isReplaying || [.sideEffect, .variable, .answer].contains(stored.kind)
             record.value = try stored.value.map { try plain($0, isTaken: isTaken) }
             record.failure = try codec.plain(failure: stored.failure)
-            return record
+            return true
         } catch {
             let owner = "the \(stored.kind) \"\(stored.key)\" at position \(stored.position)"
             stall(Stall(cause: .codec, rest: " cannot decode \(owner): \(describe(error))"))
-            return nil
+            return false
         }
     }
 }

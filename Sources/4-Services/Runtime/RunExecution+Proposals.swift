@@ -12,7 +12,7 @@ extension RunExecution {
     /// Proposes until something is recorded at `position`, by this command or another, or the run is lost.
     func propose(_ plain: Command, at position: UInt32) {
         if calls.gate?.keeps(plain, at: position) == true { return }
-        if codec == nil, markers.areRecorded { return propose(encoded: plain, at: position) }
+        if !hasCodec, markers.areRecorded { return propose(encoded: plain, at: position) }
         guard let command = encoded(plain) else { return }
         guard markers.areRecorded else { return markers.hold(command, at: position) }
         propose(encoded: command, at: position)
@@ -35,11 +35,13 @@ extension RunExecution {
             pause.heldEnd = command
             return
         }
-        if store != nil, uploadsValues(of: command, then: { [self] in propose($0, settle) }) { return }
+        if hasStore, uploadsValues(of: command, then: { [self] in propose($0, settle) }) { return }
         let workCount = if case .checkpoint = command { 1 } else { 0 }
         unfinishedWorkCount += workCount
+        runtime.scheduler.proposalCount += 1
         runtime.propose(command) { [self] outcome in
             unfinishedWorkCount -= workCount
+            runtime.scheduler.proposalCount -= 1
             guard state != .stopped else { return }
             if outcome.kind != .again, settle(self, outcome) == .settled { return }
             retry(after: runtime.proposalBackoff(failures: failures)) { execution in

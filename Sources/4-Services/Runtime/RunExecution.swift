@@ -107,6 +107,9 @@ final class RunExecution {
     var markers = Markers()
     let codec: (any PayloadCodec)?
     let store: (any PayloadStore)?
+    /// Each step asks this, and a comparison with nil would copy the codec or the store.
+    let hasCodec: Bool
+    let hasStore: Bool
     var largeValues = LargeValues()
     /// For the steps whose last attempts have emitted, by position.
     var streamSenders: [UInt32: StreamSender] = [:]
@@ -126,6 +129,8 @@ final class RunExecution {
         self.executedIndex = executedIndex
         codec = runtime.codec
         store = runtime.store
+        hasCodec = runtime.codec != nil
+        hasStore = runtime.store != nil
         self.definition = definition
         self.runtime = runtime
         limits = runtime.limits
@@ -346,8 +351,9 @@ final class RunExecution {
                 giveUpContinuation()
                 return true
             }
-            guard let stored = run.record(at: next.position) else { continue }
-            guard let record = loaded(stored) else {
+            guard var record = run.record(at: next.position) else { continue }
+            let byteCount = record.value.map(weight) ?? 0
+            guard loadValue(of: &record) else {
                 _ = deliveries.insert(next)
                 return false
             }
@@ -362,9 +368,9 @@ final class RunExecution {
             waits[WaitID(receiver)] = nil
             calls.gate?.didDeliver(receiver)
             deliveredIndex = max(deliveredIndex, next.index)
-            deliveredByteCount += stored.value.map(weight) ?? 0
-            if let plain = decoded(record) {
-                continuation.resume(returning: plain)
+            deliveredByteCount += byteCount
+            if !hasCodec || decode(&record) {
+                continuation.resume(returning: record)
             } else {
                 continuation.resume(throwing: CancellationError())
             }

@@ -17,7 +17,7 @@ extension SwiftCommands {
             position: delegation.position, kind: delegation.kind,
             key: delegation.key, value: nil, failure: "", attempt: 1, epoch: delegation.epoch, index: change.index,
             timeMilliseconds: change.now, fireAtMilliseconds: 0, isPending: true)
-        record = function.marking(record, delegation.call)
+        function.mark(&record, with: delegation.call)
         if try function.known(record) != nil { return .alreadyRecorded }
         if delegation.isSignal || delegation.isCancellation {
             let limits = change.limits

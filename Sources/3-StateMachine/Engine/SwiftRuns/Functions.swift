@@ -18,7 +18,8 @@ struct SwiftCommands {
         case .start(let start): return try begin(start, &change)
         case .checkpoint(let checkpoint):
             let (run, function) = try owned(checkpoint.run, checkpoint.epoch)
-            var record = function.marking(HistoryEvent(checkpoint, change.context(in: engine.group)), checkpoint.call)
+            var record = HistoryEvent(checkpoint, change.context(in: engine.group))
+            function.mark(&record, with: checkpoint.call)
             if let slot = checkpoint.slot { return try take(slot, for: record, in: run, function, &change) }
             if function.namesCalls, checkpoint.announcement > 0 {
                 if try function.known(record) != nil { return .alreadyRecorded }
@@ -53,9 +54,10 @@ struct SwiftCommands {
         case .timerStart(let timer):
             let (run, function) = try owned(timer.run, timer.epoch)
             let duration = Temporal.Duration(milliseconds: Int64(clamping: timer.durationMilliseconds)).milliseconds
-            let record = HistoryEvent(
+            var record = HistoryEvent(
                 timer, change.context(in: engine.group), fireAtMilliseconds: change.now + duration)
-            let known = try self.record(function.marking(record, timer.call), in: run, function, &change)
+            function.mark(&record, with: timer.call)
+            let known = try self.record(record, in: run, function, &change)
             if let known, !known.isPending { return .timerFired }
             return .timerStarted(fireAtMilliseconds: (known ?? record).fireAtMilliseconds)
         case .timerFire(let timer):
@@ -75,7 +77,8 @@ struct SwiftCommands {
             if engine.rules.namesCalls, wait.isUpdate, wait.call?.traits.contains(.hasValidator) == true {
                 record.call.traits = .hasValidator
             }
-            let known = try self.record(function.marking(record, wait.call), in: run, function, &change)
+            function.mark(&record, with: wait.call)
+            let known = try self.record(record, in: run, function, &change)
             return known == nil ? .recorded : .alreadyRecorded
         case .delegation(let delegation):
             let (run, function) = try owned(delegation.run, delegation.epoch)
@@ -219,12 +222,10 @@ struct SwiftCommands {
 }
 
 extension WorkflowRun {
-    func marking(_ record: consuming HistoryEvent, _ call: CallMarks?) -> HistoryEvent {
-        if namesCalls, let call {
-            record.call = call
-            if record.kind != .step { record.call.keyNumber = 0 }
-        }
-        return record
+    func mark(_ record: inout HistoryEvent, with call: CallMarks?) {
+        guard namesCalls, let call else { return }
+        record.call = call
+        if record.kind != .step { record.call.keyNumber = 0 }
     }
 }
 

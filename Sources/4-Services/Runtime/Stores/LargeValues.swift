@@ -32,7 +32,7 @@ extension RunExecution {
     }
 
     /// Without a store, an earlier format takes a reference for a value that does not fit.
-    func isInStore(_ value: Payload) -> Bool { value.isReference && (store != nil || run.format.usesStores) }
+    func isInStore(_ value: Payload) -> Bool { value.isReference && (hasStore || run.format.usesStores) }
 
     /// What a value counts for `shouldContinueAsNew`: 256 MiB in the store as much as 4 MiB in the history.
     func weight(of stored: Payload) -> Int {
@@ -122,19 +122,19 @@ extension RunExecution {
         }
     }
 
-    /// The record with its value. Nil: that is on its way, and the deliveries have to wait.
-    func loaded(_ stored: HistoryEvent) -> HistoryEvent? {
-        let held = largeValues.atHand.isEmpty ? nil : largeValues.atHand.removeValue(forKey: stored.position)
-        guard let reference = stored.value, isInStore(reference) else { return stored }
+    /// Puts the value in the place of its reference. False: it is on its way, and the deliveries have to wait.
+    func loadValue(of record: inout HistoryEvent) -> Bool {
+        let position = record.position
+        let held = largeValues.atHand.isEmpty ? nil : largeValues.atHand.removeValue(forKey: position)
+        guard let reference = record.value, isInStore(reference) else { return true }
         guard let held, held.reference == reference else {
             load(reference) { [self] outcome in
-                if case .success(let value) = outcome { largeValues.atHand[stored.position] = (reference, value) }
+                if case .success(let value) = outcome { largeValues.atHand[position] = (reference, value) }
             }
-            return nil
+            return false
         }
-        var record = stored
         record.value = held.value
-        return record
+        return true
     }
 
     /// The input of an update that is not in the history yet. Nil: it is on its way.

@@ -95,6 +95,15 @@ def test_the_short_way_accepts_only_what_the_long_way_gives_alike():
     assert len(counts) == 3 and min(counts.values()) > 100, counts
 
 
+def test_the_short_way_spells_numbers_as_json_does_and_leaves_texts_alone():
+    numbers = [1e-5, -1e-5, 1.2e-5, 1e-7, 1e-70, 1.1e-7, 1e16, 1.1e16, 9e15, 1e-4, 0.0]
+    parts = [*numbers, "0.00001", "[1e-7]", "1e+16"]
+    for value in [*map(list, itertools.product(parts, repeat=3)), [number / 1e7 for number in range(100)]]:
+        assert notes.write_short(value, None, True).data == json.dumps(value, separators=(",", ":")).encode()
+    for shift in range(16):
+        assert not notes.write_short(["x" * shift, 10**5_000], None, True)
+
+
 def test_the_judge_finds_the_wrong_results_of_format_1():
     def check(data):
         hint, values = data.draw(typed(1))

@@ -7,13 +7,13 @@ way through `Writer`, `Reader` and `compare`. Both ways give the same data, note
 
 import functools
 import math
-from collections import deque
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections import Counter, deque
+from collections.abc import Container, Hashable, Iterable, Iterator, Mapping, Sequence
 from datetime import date, datetime, timezone
 from decimal import Decimal
 from enum import Enum, Flag
-from itertools import chain, islice, repeat
-from operator import attrgetter
+from itertools import chain, islice, repeat, starmap
+from operator import attrgetter, setitem
 from typing import Any, Literal
 from uuid import UUID
 
@@ -37,6 +37,8 @@ _FIXED_ZONES = timezone, pydantic_core.TzInfo
 _DIGITS_AS_ZEROS = bytes.maketrans(b"123456789", b"0" * 9)
 # Python may refuse to parse an integer of more digits.
 _LONG_INTEGER = b"0" * 640
+# With more floats that need another spelling, `json` writes the whole text again.
+_RESPELLED_COUNT_MAX = 32
 _ALL_PLAIN = (PLAIN,)
 # Where a column stands: under no hint, so that its own classes count; under a hint; within a model, which has checked constraints.
 OPEN, DECLARED, CHECKED = range(3)
@@ -97,8 +99,8 @@ class Columns:
         self.is_strict, self.sorts_sets, self.table = is_strict, sorts_sets, table
         self.writer = Writer()
         self.outer: list[Column] = []
-        # Pydantic spells the exponents of floats otherwise than `json`, and keys derive from the data.
-        self.has_exponents = False
+        # The floats that `json` writes with an exponent. Pydantic spells them otherwise, and keys derive from the data.
+        self.exponentials: Counter[float] = Counter()
 
     def member(self, column: Column, cls: type, hint: Hint, place: int) -> Hint:
         member = _member(hint, cls, place, self.is_strict)
@@ -145,7 +147,7 @@ class Columns:
         if cls is float:
             if not (sum(sizes := list(filter(None, map(abs, column)))) < 1e16 and min(sizes, default=1) >= 1e-4):
                 _require(all(map(math.isfinite, column)))
-                self.has_exponents = True
+                self.exponentials.update([one for one in column if one and not 1e-4 <= abs(one) < 1e16])
             return column, _ALL_PLAIN
         if cls is UUID or cls is date or cls is Decimal and all(map(Decimal.is_finite, column)) or cls is datetime and _has_offsets(column):
             return column, (self.writer.shape(SCALAR_KINDS[cls]),)
@@ -203,7 +205,7 @@ class Columns:
         assert record
         names = tuple(record.fields)
         if hasattr(column[0], "__dict__"):
-            rows: Column = list(map(vars, column))
+            rows: Column = list(map(attrgetter("__dict__"), column))
             _require(list(chain.from_iterable(rows)) == [*names] * len(rows))
         else:
             rows = [{name: getattr(item, name) for name in names} for item in column]
@@ -218,13 +220,16 @@ class Columns:
         data, inner = self.write_parts(rows, flat, member.parts, place)
         _require(not record.allows_extras or not any(map(record.extras, column)))
         given = list(map(attrgetter("__pydantic_fields_set__"), column)) if record.is_model else [names]
-        if given.count(given[0]) == len(given) and len(inner) == 1:
-            kinds = [(inner[0], frozenset(given[0]))]
-        else:
-            kinds = list(zip(spread(inner, len(rows)), map(frozenset, spread(given, len(rows))), strict=True))
         named = writer.named(record.cls)
-        shapes = {one: writer.shape("record", named, one[0], tuple(at for at, name in enumerate(names) if name not in one[1])) for one in set(kinds)}
-        return rows if data is flat else _rows(rows, data), folded(map(shapes.__getitem__, kinds))
+
+        def shape(parts: tuple[int, ...], present: Container[str]) -> int:
+            return writer.shape("record", named, parts, tuple(at for at, name in enumerate(names) if name not in present))
+
+        if given.count(given[0]) == len(given) and len(inner) == 1:
+            shapes: Sequence[int] = (shape(inner[0], given[0]),)
+        else:
+            shapes = folded(map(functools.cache(shape), spread(inner, len(rows)), map(frozenset, spread(given, len(rows)))))
+        return rows if data is flat else _rows(rows, data), shapes
 
     def read(self, column: Column, shapes: Sequence[int], hint: Hint, place: int) -> Column:
         if len(shapes) > 1:
@@ -283,13 +288,13 @@ class Columns:
             return list(map(record.construct, _rows(rows, flat)))
         for at, index in enumerate(spread(shapes, len(names))):
             if index:
-                deque(map(dict.__setitem__, rows, repeat(names[at]), flat[at :: len(names)]), 0)
+                deque(map(setitem, rows, repeat(names[at]), flat[at :: len(names)]), 0)
         values = list(map(object.__new__, repeat(record.cls, len(rows))))
         given = set(names).difference(map(names.__getitem__, unset))
         extras: Iterable[Any] = map(dict, repeat(())) if record.allows_extras else repeat(None)
         # This is what `BaseModel.__setstate__` sets.
         for setter, items in zip(record.state_setters, (rows, map(set.copy, repeat(given)), extras, repeat(None)), strict=True):
-            deque(map(setter, values, items), 0)
+            deque(starmap(setter, zip(values, items, strict=False)), 0)
         return values
 
 
@@ -316,14 +321,30 @@ def _entry_hints(column: Column, member: Hint) -> Sequence[Hint]:
     return [member.part(1)] * (width if 0 < width < len(column) and set(map(len, column)) == {width} else 1)
 
 
+def _may_have_long_integer(text: bytes) -> bool:
+    """Such an integer also shows in every 16th byte, which is quicker to search."""
+    return len(text) > len(_LONG_INTEGER) and all(_LONG_INTEGER[::step] in text[::step].translate(_DIGITS_AS_ZEROS) for step in (16, 1))
+
+
+def _respelled(text: bytes, floats: Counter[float]) -> bytes | None:
+    """None if a spelling also occurs elsewhere, as within a string or a longer number."""
+    if len(floats) > _RESPELLED_COUNT_MAX:
+        return None
+    for number, count in floats.items():
+        pieces = text.split(pydantic_core.to_json(number))
+        if len(pieces) != count + 1:
+            return None
+        text = repr(number).encode().join(pieces)
+    return text
+
+
 def write(value: object, hint: Hint | None, is_strict: bool, sorts_sets: bool = False) -> tuple[bytes, Writer, int] | None:
     """The data, the writer that has the shapes, and the value's shape."""
     try:
         [data], [root] = (columns := Columns(is_strict, sorts_sets)).write([value], hint or ANY, DECLARED if hint else OPEN)
         text = pydantic_core.to_json(data)
-        if columns.has_exponents or len(text) > len(_LONG_INTEGER) and _LONG_INTEGER in text.translate(_DIGITS_AS_ZEROS):
-            text = to_json(from_json(text))
-        return text, columns.writer, root
+        respelled = None if _may_have_long_integer(text) else _respelled(text, columns.exponentials)
+        return respelled or to_json(from_json(text)), columns.writer, root
     except Exception:  # noqa: BLE001
         return None
 

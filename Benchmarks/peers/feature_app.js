@@ -7,7 +7,8 @@ const STAGE_COUNT = 5;
 const RUN_LIMIT = 20;
 const MAP_LIMIT = 100;
 const [address, queue] = process.argv.slice(3);
-const app = new App(queue);
+// It is the default, except in the previous release, which would otherwise skip checks.
+const app = new App(queue, { strict: true });
 const stepQueue = app.stepQueue(`${queue}-steps`, { limit: MAP_LIMIT });
 const counters = app.object("Counter", () => ({ count: 0 }));
 const add = counters.method("add", async (/** @type {any} */ ctx, /** @type {number} */ amount) => (ctx.state.count += amount));

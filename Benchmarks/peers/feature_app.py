@@ -24,7 +24,8 @@ from feature_load import (
 )
 from raftoral import Context
 
-app = raftoral.App(QUEUE)
+# It is the default, except in the previous release, which would otherwise skip checks.
+app = raftoral.App(QUEUE, strict=True)
 step_queue = app.step_queue(f"{QUEUE}-steps", limit=MAP_LIMIT)
 # The steps that the saga of each run has undone.
 undone: dict[str, set[int]] = collections.defaultdict(set)

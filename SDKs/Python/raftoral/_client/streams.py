@@ -147,28 +147,25 @@ class _Position:
     def move(self, event_id: int, index: float = math.inf, time: int | None = None) -> None:
         self.event_id, self.index, self.time = event_id, index, time
 
-    def chunk(self, kind: Kind, step: str, value: Any, place: str) -> Chunk:
+    def at(self, event_id: int, time: int | None, parts: list[_Part]) -> list[Chunk]:
         suffix = f"@{self.run_number}" if self.run_number > 1 else ""
-        return Chunk(kind, step + suffix, value, f"{self.run_id}:{place}{suffix}")
+        head, tail = f"{self.run_id}:{event_id}:", suffix if time is None else f":{time}{suffix}"
+        return [Chunk(kind, step + suffix, value, f"{head}{index}{tail}") for index, kind, step, value in parts]
 
     def chunks(self, event: pb.HistoryEvent, parts: list[_Part]) -> list[Chunk]:
         event_id = event.event_id
-        if not parts and event_id != self.event_id:
+        if event_id < self.event_id or not parts and event_id != self.event_id:
             return []
         time = event.event_time.ToMilliseconds()
         if event_id == self.event_id and self.time not in (None, time):
             raise self.lost()
-        return [
-            self.chunk(kind, step, value, f"{event_id}:{index}:{time}")
-            for index, kind, step, value in parts
-            if (event_id, index) > (self.event_id, self.index)
-        ]
+        return self.at(event_id, time, parts if event_id > self.event_id else [part for part in parts if part[0] > self.index])
 
     def rewind(self, shown: set[str]) -> list[Chunk]:
         """No history tells which of these chunks are still to come, so all cursors but the last fit no event."""
         self.move(0)
-        steps = sorted(shown)
-        return [self.chunk("restart", step, None, "0:0" if step == steps[-1] else "1:0:0") for step in steps]
+        parts: list[_Part] = [(0, "restart", step, None) for step in sorted(shown)]
+        return self.at(1, 0, parts[:-1]) + self.at(0, None, parts[-1:])
 
     def lost(self) -> CallError:
         problem = f"a restore or a promotion has lost the cursor's part of the run {self.run_id}"

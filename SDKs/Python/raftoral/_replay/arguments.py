@@ -114,6 +114,8 @@ def _constant(value: Any) -> object:
 
 def _carried(body: Any, has_arguments: bool) -> list[object]:
     found: list[object] = []
+    if type(body) is FunctionType and not (body.__defaults__ or body.__closure__):
+        return found
     if type(body) is functools.partial:
         found, body = [body.args, body.keywords], body.func
     # A cell or a slot may be empty.

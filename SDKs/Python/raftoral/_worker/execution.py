@@ -35,6 +35,8 @@ _LOSS_REMEDY = (
 # Any other attempt that still waits this long before its timeout is given back, while the server still takes it.
 _RETURN_SECONDS = 1
 _WITH_BODY = Phase.RUNNING, Phase.STOPPING, Phase.ABANDONED, Phase.ORPHANED
+_REPORTED = Phase.ORPHANED, Phase.DONE
+_DELIVERING = Phase.ABANDONED, Phase.HOLDING, Phase.REPORTING
 _emitter_lock = threading.Lock()
 _OWN_KEY_REMEDY = (
     "To continue this run, deploy a body that uses a key of its own and run 'raftoral step retry', "
@@ -317,7 +319,7 @@ class Execution(Machine):
 
     def is_delivering(self) -> bool:
         has_ended = self.returned is not None and self.phase in (Phase.RUNNING, Phase.STOPPING)
-        return has_ended or self.phase in (Phase.ABANDONED, Phase.HOLDING, Phase.REPORTING)
+        return has_ended or self.phase in _DELIVERING
 
     def emit(self, value: object) -> None:
         with _emitter_lock:
@@ -355,7 +357,7 @@ class Execution(Machine):
 
     def tick(self, now: float, is_starved: bool) -> None:
         """A starved event loop cannot tell whether a lease has ended, unless the server says so."""
-        if self.phase in (Phase.ORPHANED, Phase.DONE):
+        if self.phase in _REPORTED:
             return
         if not self.is_delivering():
             self.check_timeout(now)

@@ -57,9 +57,9 @@ test("a run stays while an attempt uses it, but makes no worker full for long", 
 test("a full worker polls its sticky queue, and the shared one once at each tick", () => {
   for (const [options, count, byteCount] of [
     [{ cacheBytes: 100 }, 2, 900],
-    [{ cache: 1, slots: 1 }, 1_000, 1],
-    [{ cache: 1_200 }, 1_200, 1],
-    [{ slots: 1_200 }, 1_200, 1],
+    [{ cache: 1, slots: 1 }, 900, 1],
+    [{ cache: 1_200 }, 1_080, 1],
+    [{ slots: 1_200 }, 1_080, 1],
   ]) {
     const entries = many(count, () => entry(byteCount, OWN_STEP));
     const cache = filled(options, entries);

@@ -94,7 +94,8 @@ async def script(ctx, words):
 
 
 async def main():
-    async with app.serve(OPTIONS["address"], cache=OPTIONS.get("cache", 1000), codec=Sealing() if OPTIONS.get("sealed") else None):
+    sizes = {name: OPTIONS[name] for name in ("cache", "slots") if name in OPTIONS}
+    async with app.serve(OPTIONS["address"], **sizes, codec=Sealing() if OPTIONS.get("sealed") else None):
         print("serving", flush=True)
         await asyncio.Event().wait()
 

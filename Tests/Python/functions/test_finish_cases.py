@@ -247,6 +247,25 @@ def test_the_advice_and_the_size_of_the_history_come_from_the_response(site):
     assert counted(site, "b c d")[1][1] <= 1
 
 
+@pytest.mark.parametrize("slots", [1, 2])
+def test_the_next_step_inherits_the_slot_unless_a_poll_needs_it(site, slots):
+    def finish(call):
+        responses.append(response := pb.FinishStepResponse.FromString(call.begin().result()))
+        return response
+
+    def inherits():
+        responses.clear()
+        assert result(site.start("script", "a b")) == "a b"
+        return any(response.activity_tasks for response in responses)
+
+    site.hooks[FINISH], responses = finish, []
+    site.worker(slots=slots)
+    if slots == 1:
+        assert not any(inherits() for _ in range(5))
+    else:
+        wait_for("an eager attempt", inherits)
+
+
 @only_python
 def test_the_loop_has_the_time_of_the_stored_event_and_a_held_line_its_own_arguments(site):
     def stored_time(run):

@@ -17,8 +17,9 @@ from .._replay.run import Run
 CACHED_RUN_COUNT, CACHED_BYTE_COUNT = 1_000, 64 << 20
 # A run is at work for this long after a task that leaves a step open.
 WORK_SECONDS = 5
-# So many runs at work fill a worker, unless its `slots` or its `cache` are more.
-WORKING_RUN_COUNT_MIN = 1_000
+# The runs at work that fill a worker are this share of the largest of its `slots`, its `cache` and the minimum. If they took all slots,
+# none would be left for polls, and each step would have to pass through the queue.
+WORKING_SHARE, WORKING_RUN_COUNT_MIN = 0.9, 1_000
 # So many bytes of large values count as one byte of history.
 _LARGE_BYTES_PER_BYTE = 8
 
@@ -63,7 +64,7 @@ class Cache:
 
     def __init__(self, count_max: int, byte_count_max: int, slot_count: int) -> None:
         self.count_max, self.byte_count_max = count_max, byte_count_max
-        self.working_count_max = max(WORKING_RUN_COUNT_MIN, count_max, slot_count)
+        self.working_count_max = round(WORKING_SHARE * max(WORKING_RUN_COUNT_MIN, count_max, slot_count))
         # What the runs at work may have, and the idle ones keep in any case.
         self.half = (byte_count_max + 1) // 2
         # No single run at work counts as more, so none fills the worker.

@@ -78,6 +78,8 @@ class Decisions:
     bound: Activity | None = None
     # A new call of an object, unless the server is known to have objects.
     calling: ObjectCall | None = None
+    # Its first eager step gets the slot of the attempt whose result it travels with.
+    inherits_slot = False
 
     def __init__(self, runs: TaskOwner, run_id: str, entry: Entry, started_id: int) -> None:
         self.runs, self.worker, self.run_id = runs, runs.worker, run_id
@@ -115,8 +117,7 @@ class Decisions:
                 return None
             steps.append(operation)
         for step in steps:
-            if self.worker.steps.reserve(step):
-                self.eager[step.id] = step
+            self.reserve(step)
             del run.unsent[step.id]
             commands.append(step.encode())
         self.only_step = steps[0] if count == 1 else None
@@ -146,7 +147,7 @@ class Decisions:
                 completion.commands.append(command)
 
     def add_operations(self, run: Run, completion: Completion) -> None:
-        commands, steps, byte_count = completion.commands, self.worker.steps, 0
+        commands, byte_count = completion.commands, 0
         for operation in list(run.unwanted.values()) if run.unwanted else ():
             if withdrawal := operation.withdrawal():
                 commands.append(withdrawal)
@@ -173,8 +174,8 @@ class Decisions:
                 self.refuse_growth()
             open_count += operation.is_work
             step_count += is_step
-            if isinstance(operation, Step) and steps.reserve(operation):
-                self.eager[operation.id] = operation
+            if isinstance(operation, Step):
+                self.reserve(operation)
             if not can_pause and isinstance(operation, Activity) and operation.is_bound:
                 self.bound = operation
             run.unsent.pop(operation.id).write(completion)
@@ -182,6 +183,10 @@ class Decisions:
                 byte_count += commands[-1].ByteSize()
                 if isinstance(operation, ObjectCall) and not self.worker.client.limits.has_objects:
                     self.calling = operation
+
+    def reserve(self, step: Step) -> None:
+        if self.worker.steps.reserve(step, self.inherits_slot and not self.eager):
+            self.eager[step.id] = step
 
     def has_room(self, open_count: int, other_step_count: int) -> bool:
         limits = self.worker.client.limits

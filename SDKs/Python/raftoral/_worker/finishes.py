@@ -121,7 +121,7 @@ class Finishes:
         delivery, run_id = Delivery(execution.lease, report, execution.delivered), execution.task.workflow_execution.run_id
         is_offered = worker.client.limits.finishes_steps and self.mode != "separate" and execution.arrived >= self.resume_at
         entry = runs.entry_of(run_id) if is_offered and len(delivery.data) <= RESULT_BYTE_COUNT_MAX else None
-        if not entry or worker.is_stopping or runs.free_count() <= len(self.due):
+        if not entry or worker.is_stopping or runs.free_count() <= 0:
             delivery.send()
         elif entry.forecast and entry.forecast.step is execution.step:
             if not self.due:
@@ -158,11 +158,12 @@ class Finishes:
         # An observer would remember what was only assumed.
         if point.wait_count or point.is_barred or self.worker.observer or entry.run.has_store and REFERENCE_ENCODING in delivery.data:
             return None
-        # The attempt keeps its slot until the response, so the next step needs another one.
-        if self.worker.steps.eager_slot_count() <= 0:
+        # The attempt keeps its slot until the response, so the next step needs that one or another.
+        if not (inherits_slot := self.worker.steps.may_pass_slot()) and self.worker.steps.eager_slot_count() <= 0:
             return None
         runs.cache.take(run_id)
         runs.begin_task(speculation := Speculation(runs, run_id, entry, forecast, point), now)
+        speculation.inherits_slot = inherits_slot
         return speculation
 
 
@@ -186,6 +187,12 @@ class _Finish:
         delivery, sent = self.delivery, self.call.began
         # The call refers to this object, and only the garbage collector would free such a cycle.
         del self.call
+        if self.speculation and not error and response.is_decided:
+            # The next step takes its slot before a poll can.
+            try:
+                return self.speculation.confirm(response)
+            finally:
+                delivery.end(None)
         if not error or delivery.is_final(error):
             delivery.end(error)
         elif delivery.repeats(error, self.send, may_be_dropped=True):
@@ -193,8 +200,6 @@ class _Finish:
         else:
             self.owner.resume_at = self.owner.worker.loop.time() + REFUSED_SECONDS
             delivery.send_anew()
-        if self.speculation and not error and response.is_decided:
-            return self.speculation.confirm(response)
         if self.speculation:
             self.speculation.discard()
         if not error and response.HasField("workflow_task"):

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 WAKEUP_COUNT_MAX = 3
 # The runs whose last wake-up a worker remembers, because its signal may be late or refused.
 _WOKEN_COUNT_MAX = 1_000
-# Workflow tasks that a worker has at a time.
+# Workflow tasks that a worker has at a time. Each assumed one has an attempt, so the slots bound those.
 TASK_COUNT_MAX = 500
 # The queries that wait for the response to one workflow task. Further ones share a replay.
 HELD_QUERY_COUNT_MAX = 100
@@ -60,6 +60,7 @@ class Runs:
 
             self.spans = spans.Spans()
         self.tasks: dict[str, Decisions] = {}
+        self.real_task_count = 0
         self.wakeups: dict[str, Wakeup] = {}
         self.rooms: weakref.WeakValueDictionary[str, Room] = weakref.WeakValueDictionary()
         self.copies = Copies(self)
@@ -73,7 +74,7 @@ class Runs:
         )
 
     def free_count(self) -> int:
-        return TASK_COUNT_MAX - len(self.tasks) - len(self.copies.queries) - len(self.copies.searches)
+        return TASK_COUNT_MAX - self.real_task_count - len(self.copies.queries) - len(self.copies.searches)
 
     def task_room(self) -> int:
         """How many polls may be open for the runs that it has. Only open tasks count, which end by themselves."""
@@ -168,12 +169,15 @@ class Runs:
 
     def begin_task(self, task: Decisions, now: float) -> None:
         self.tasks[task.run_id] = task
+        self.real_task_count += type(task) is WorkflowTask
         if shortcut := self.shortcuts.get(task.run_id):
             self.shortcuts[task.run_id] = shortcut[0], now
 
     def end_task(self, run_id: str) -> None:
-        if following := self.tasks.pop(run_id).next:
-            self.take(*following)
+        task = self.tasks.pop(run_id)
+        self.real_task_count -= type(task) is WorkflowTask
+        if task.next:
+            self.take(*task.next)
         if self.refill:
             self.refill()
 

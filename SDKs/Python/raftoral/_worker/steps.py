@@ -97,9 +97,18 @@ class Steps:
             polls.open(count)
             self.is_short |= polls.open_count < polls.wanted_count
 
-    def reserve(self, step: Step) -> bool:
+    def may_pass_slot(self) -> bool:
+        """Whether an attempt may leave its slot to the next step of its run. A queue without a poll needs that slot first."""
+        count = self.free_slot_count()
+        for polls in self.polls.values():
+            if not polls.open_count:
+                return False
+            count -= polls.open_count
+        return count >= 0
+
+    def reserve(self, step: Step, has_slot: bool) -> bool:
         """Decides whether the step is to come back with the answer to its workflow task."""
-        room = self.eager_slot_count()
+        room = 1 if has_slot else self.eager_slot_count()
         if step.needs_thread:
             self.note_thread(step)
             room = min(room, self.free_thread_count() - sum(polls.open_count for polls in self.threaded_polls()))
@@ -107,7 +116,8 @@ class Steps:
         needs_poll = step.options.queue or step.options.attempts == 1 and self.client.limits.pauses_steps
         step.is_eager = room > 0 and not (needs_poll or self.worker.is_stopping or self.keeper.is_starved)
         if step.is_eager:
-            self.reserved.add(id(step))
+            if not has_slot:
+                self.reserved.add(id(step))
             if step.needs_thread:
                 self.reserved_threads.add(id(step))
         return step.is_eager

@@ -14,8 +14,9 @@ import { Table } from "../wire/tables";
 const [CACHED_RUN_COUNT, CACHED_BYTE_COUNT] = [1_000, 64 << 20];
 // How long a run is at work after its workflow task.
 const WORK_MILLISECONDS = 5_000;
-// Fewer runs at work never make a worker full by their number.
-const WORKING_RUN_COUNT_MIN = 1_000;
+// The runs at work that fill a worker are this share of the largest of its `slots`, its `cache` and the minimum. If they took all
+// slots, none would be left for polls, and each step would have to pass through the queue.
+const [WORKING_SHARE, WORKING_RUN_COUNT_MIN] = [0.9, 1_000];
 // How much a value from the store counts, compared with the same bytes in a history.
 const LARGE_WEIGHT = 1 / 8;
 // What each tick leaves of the size that the next task is expected to have.
@@ -82,7 +83,9 @@ export class Cache {
   /** Is called when a workflow task has ended. */
   onRoom?: () => void;
   private readonly budget = this.options.cacheBytes ?? CACHED_BYTE_COUNT;
-  private readonly workingCountMax = Math.max(WORKING_RUN_COUNT_MIN, this.countMax, this.options.slots ?? 0);
+  private readonly workingCountMax = Math.round(
+    WORKING_SHARE * Math.max(WORKING_RUN_COUNT_MIN, this.countMax, this.options.slots ?? 0),
+  );
   /** One huge run must not make a worker full. */
   private readonly working = new Group(this.budget / 4);
   /** Those at work whose task replays a history. */

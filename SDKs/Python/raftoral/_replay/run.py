@@ -59,7 +59,6 @@ class Run(RunState):
         "lost_wakeups",
         "message_id",
         "order",
-        "patches",
         "pin_event_ids",
         "places",
         "queries",
@@ -112,7 +111,6 @@ class Run(RunState):
         self.order: Order | None = None
         self.generators = Generators(self)
         self.draws = Draws()
-        self.patches = Patches()
         self.signals = Signals()
         self.updates = Updates(self)
         self.queries: dict[str, tuple[Callable[..., Any], contextvars.Context]] = {}
@@ -123,6 +121,10 @@ class Run(RunState):
         # By the chosen id of an object's call: whether it was first a "child" or an "undo", its method, and its input's digest.
         self.chosen_calls: dict[str, tuple[str, str, str]] = {}
         self.pin_event_ids: dict[str, int] = {}
+
+    @functools.cached_property
+    def patches(self) -> Patches:
+        return Patches()
 
     @functools.cached_property
     def maps(self) -> MapState:

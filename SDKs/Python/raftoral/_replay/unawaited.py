@@ -39,6 +39,11 @@ class Unawaited:
     def find_dropped(self, is_failing: Callable[[], bool]) -> UsageError | None:
         """Nothing that follows a dropped one is recorded yet, so the run can continue once the `await` is there."""
         complaint = None
+        # Usually the code is waiting for the last one.
+        while self.fresh and self.fresh[-1][0].cr_suspended:
+            self.fresh.pop()
+        if not (self.fresh or self.kept):
+            return None
         self.fresh = [one for one in self.fresh if _is_unbegun(one[0])]
         if (self.fresh or self.kept) and is_failing():
             self.fresh, self.kept = ([one for one in created if one[1]] for created in (self.fresh, self.kept))

@@ -1,5 +1,6 @@
 """Builds durations, commands and encoded fields."""
 
+import functools
 import os
 from datetime import timedelta
 from typing import Any, TypeAlias
@@ -25,12 +26,18 @@ def duration(span: Duration) -> dict[str, int]:
 
 def field(number: int, data: bytes) -> bytes:
     """An encoded field of bytes, text or a message ("Encoding" in protobuf's guide). Joined fields are a message."""
-    size = len(data)
-    if number > 15 or size >= 1 << 14:
-        return _varint(number << 3 | 2) + _varint(size) + data
-    if size < 128:
-        return b"%c%c%b" % (number << 3 | 2, size, data)
-    return b"%c%c%c%b" % (number << 3 | 2, size & 127 | 128, size >> 7, data)
+    return _head(number, len(data)) + data
+
+
+@functools.lru_cache(maxsize=1_000)
+def _head(number: int, size: int) -> bytes:
+    return _varint(number << 3 | 2) + _varint(size)
+
+
+@functools.lru_cache(maxsize=1_000)
+def number_field(number: int, value: int) -> bytes:
+    """An encoded field of an integer that is not negative."""
+    return _varint(number << 3) + _varint(value)
 
 
 def _varint(number: int) -> bytes:

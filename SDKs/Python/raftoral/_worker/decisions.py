@@ -104,7 +104,7 @@ class Decisions:
         client = self.worker.client
         if run.main.done() or run.notes or run.unwanted or run.order or run.has_store or client.settings.codec or has_unsent_records(run):
             return None
-        if run.signals.find_stuck(run):
+        if run.signals.unfit_ids and run.signals.find_stuck(run):
             return None
         if not run.unsent:
             return b"" if run.has_open_work() else None

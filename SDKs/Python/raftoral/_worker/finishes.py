@@ -11,6 +11,7 @@ from .._replay.forecast import Forecast
 from .._replay.held_lines import HeldLines
 from .._wire import schema as pb
 from .._wire.channel import Call, Channel
+from .._wire.messages import field, number_field
 from .._wire.references import REFERENCE_ENCODING
 from .cache import Entry
 from .decisions import Completion, Decisions, TaskOwner, repeat_seconds
@@ -24,6 +25,7 @@ REFUSED_SECONDS = 60
 # A larger result goes alone, because with its decisions it could exceed the limit of a request.
 RESULT_BYTE_COUNT_MAX = 2 << 20
 _MODE_VARIABLE = "RAFTORAL_STEP_CALLS"
+_DECISIONS, _LAST_EVENT_ID = (pb.FinishStepRequest.DESCRIPTOR.fields_by_name[name].number for name in ("decisions", "last_event_id"))
 
 
 class Rescue:
@@ -81,9 +83,7 @@ class Speculation(Decisions):
         if self.point.is_barred or not self.can_travel(completion, len(data)):
             return None
         self.note_sent(completion, len(data))
-        request = pb.FinishStepRequest()
-        request.decisions, request.last_event_id = data + self.runs.version_fields, self.forecast.last_id
-        return request.SerializeToString()
+        return field(_DECISIONS, data + self.runs.version_fields) + number_field(_LAST_EVENT_ID, self.forecast.last_id)
 
     def confirm(self, response: pb.FinishStepResponse) -> None:
         entry = self.entry

@@ -114,12 +114,16 @@ final class AdmissionTests: XCTestCase {
         XCTAssertEqual(try XCTUnwrap(node.doneCounts["loud"]), 200 + 240, accuracy: 8)
     }
 
-    func test_aBacklogLimitsStartsWithoutALineOnlyOnASlowNode() {
-        for (commandTime, passedCount): (Nanoseconds, Int) in [(0, 100), (50_000, 4)] {
+    func test_aBacklogLimitsStartsWithoutALineOnlyOnASlowNodeWhoseRunsPileUp() {
+        let cases: [(Nanoseconds, Int, Int)] = [(0, 10, 100), (50_000, 10, 4), (50_000, 1, 100)]
+        for (commandTime, runCountPerTurn, passedCount) in cases {
             let node = ModelNode()
             (node.writeTime, node.commandTime) = (500_000, commandTime)
             node.flood(200, .report, of: "loud")
-            for _ in 0..<80 {
+            node.admission.noteOpenRuns(count: 5_000)
+            node.turn(count: 5)
+            for turn in 0..<80 {
+                node.admission.noteOpenRuns(count: 5_000 + turn * runCountPerTurn)
                 node.admission.noteBacklog()
                 node.turn()
             }

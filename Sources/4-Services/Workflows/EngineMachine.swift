@@ -206,6 +206,7 @@ package final class EngineMachine: StateMachine {
             proposed?.executionResult = result
             admission?.observe(command, in: namespace)
             for place in offers.indices where offers[place].run > 0 { admission?.noteBacklog() }
+            admission?.noteOpenRuns(count: engine.runningCount)
             collect(&more)
             if command.traits.contains(.isStoredAtOnce) { hasUrgentChange = true }
         }

@@ -253,6 +253,8 @@ package final class Admission {
     /// A worker has taken a task that had to wait for it.
     package func noteBacklog() { window.noteBacklog() }
 
+    package func noteOpenRuns(count: Int) { window.runCount = count }
+
     package func collect(into exposition: inout Exposition) {
         exposition.gauge(
             "raftoral_admission_window_bytes", "The work that each namespace may have in flight.", window.byteCount)

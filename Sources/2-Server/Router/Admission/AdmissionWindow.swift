@@ -10,10 +10,10 @@ import RaftoralBase
 ///   slower does not close the window.
 /// - A flood of starts follows the workers. The log shows which tasks had to wait. So a lone namespace's waiting starts
 ///   get less room when such hand-outs appear for more than 12 rounds in a row, and more while none do. Reacting to
-///   each of them would leave workers idle. After 32 such rounds on a slow node this also holds if no start waits:
-///   starts are so cheap that they could crowd out the workers without a line. While there is more than one for 3 other
-///   commands, the room is halved, and rounds without one count too: a deep backlog has many. One write of the log
-///   takes at most half of that room, so that tasks reach the workers evenly.
+///   each of them would leave workers idle. After 32 such rounds on a slow node this also holds if no start waits, as
+///   long as runs pile up: starts are so cheap that they could crowd out the workers without a line. While there is more
+///   than one such hand-out for 3 other commands, the room is halved, and rounds without one count too: a deep backlog
+///   has many. One write of the log takes at most half of that room, so that tasks reach the workers evenly.
 struct AdmissionWindow {
     /// A command, a read or a waiting call counts as so many bytes, in addition to its own.
     static let workOverheadByteCount = 8 << 10
@@ -39,6 +39,8 @@ struct AdmissionWindow {
     private static let streaksOfSmallSteps = -16...64
     /// After so many slow rounds with such tasks, the starts take the node's time away from the workers.
     private static let roundsOfPassingOverload = 32
+    /// A backlog that adds fewer open runs is no flood. Its callers may await their results, and then limit themselves.
+    private static let runsOfPassingOverload = 512
     /// Workers have a standing backlog while they take more than one waiting task for so many other entries of the log.
     private static let entriesPerWaitingTask = 3
     /// A node without calls of its own has no rounds, so its balance would grow without this bound.
@@ -63,6 +65,10 @@ struct AdmissionWindow {
     private var backlogStreak = 0
     /// Positive during a standing backlog. That has rounds without any task, when all workers are busy or the store is being read.
     private var backlogBalance = 0
+    /// The open runs of the group.
+    var runCount = 0
+    /// The fewest since the backlog began.
+    private var calmRunCount = 0
     private var round = Round(start: 0)
     private var probe = Probe()
 
@@ -84,7 +90,9 @@ struct AdmissionWindow {
     }
 
     /// Starts are cheap. So a node may keep up with a flood of them, while their tasks pile up and become dearer.
-    var isFallingBehind: Bool { backlogStreak > Self.roundsOfPassingOverload && streak < -3 }
+    var isFallingBehind: Bool { isSlowWithBacklog && runCount - calmRunCount > Self.runsOfPassingOverload }
+
+    private var isSlowWithBacklog: Bool { backlogStreak > Self.roundsOfPassingOverload && streak < -3 }
 
     /// One write of the log is under way while the next one fills. Starts that all joined the same one would stay together, and
     /// their tasks would outnumber the polls in every other write. So each gets half of the room, once workers limit it.
@@ -177,9 +185,10 @@ struct AdmissionWindow {
     private mutating func resizeStarts(isWanted: Bool) {
         backlogBalance -= backlogBalance / Self.roundsOfBalance
         backlogStreak = round.hasBacklog || hasStandingBacklog ? max(backlogStreak, 0) + 1 : min(backlogStreak, 0) - 1
+        if backlogStreak < 0 || runCount < calmRunCount { calmRunCount = runCount }
         let step = startByteCount / (isWanted && Self.streaksOfSmallSteps.contains(backlogStreak) ? 128 : 16)
         if !isWanted || backlogStreak > Self.roundsOfPassingBacklog {
-            let byteCountMin = isFallingBehind ? Self.startByteCountMin : Self.windowByteCountMin
+            let byteCountMin = isSlowWithBacklog ? Self.startByteCountMin : Self.windowByteCountMin
             startByteCount = max(byteCountMin, startByteCount - step)
         } else if backlogStreak < 0 {
             startByteCount = min(Self.loneStartByteCount, startByteCount + step)

@@ -21,7 +21,7 @@ struct BatchParts {
         var started: Set<UInt64> = []
         var hasAllParts = true
         var haveAllEnded = true
-        /// Names a group that has not answered.
+        /// Names a group that has not answered, or has not recorded the end.
         var silence: String?
     }
 
@@ -51,9 +51,12 @@ struct BatchParts {
                 milliseconds: workflows.group.isLeader
                     ? workflows.group.milliseconds : workflows.engine.newestMilliseconds)
         } completion: { answers in
-            let survey = Survey(answers)
+            var survey = Survey(answers)
             guard survey.haveAllEnded else { return completion(survey) }
-            workflows.group.propose(.endBatch(jobID: job.request.jobID, sum: survey.sum), in: name) { _ in
+            workflows.group.propose(.endBatch(jobID: job.request.jobID, sum: survey.sum), in: name) { result in
+                if case .failure(let error) = result {
+                    survey.silence = "group \(workflows.group.id) has not recorded its end (\(error))"
+                }
                 completion(survey)
             }
         }

@@ -12,4 +12,11 @@ final class ExerciseTests: XCTestCase {
             XCTAssertNil(simulate(options).violation, trouble)
         }
     }
+
+    func testAStoppedJobHasEndedAlthoughItsHomeRefusesCommands() throws {
+        let steps = (1...24).map { "\($0) \(5_000 + 400 * $0) exercise stoppedJob" }.joined(separator: "\n")
+        var options = SimulationOptions(seed: 1)
+        options.plan = try Plan("nodes 1 shards 2 archive false\n99 5000 proposals refused 15000\n\(steps)")
+        XCTAssertNil(simulate(options).violation)
+    }
 }

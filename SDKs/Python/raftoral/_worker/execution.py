@@ -28,7 +28,7 @@ _STATE_REMEDY = (
     "deploy a step that returns the value for the method to store, and run 'raftoral step retry'"
 )
 _LOSS_REMEDY = (
-    "If the run has ended, as by a termination, nothing follows. "
+    "If the run has ended, or a call whose response was lost has recorded the outcome, nothing follows. "
     "Otherwise the attempt counts as lost, and its step is retried, fails or pauses. "
     "Check the run with 'raftoral workflow describe', and answer a paused step with 'raftoral step'"
 )

@@ -18,7 +18,7 @@ import { type Abortion, type Event, type Phase, patience, transition } from "./p
 import { deliver, type Finisher, type Outcome, ofAbortion, ofError, ofRefusal, ofResult, pause, REASONS, told } from "./reports";
 
 const LOSS_REMEDY =
-  "If the run has ended, as by a termination, nothing follows. " +
+  "If the run has ended, or a call whose response was lost has recorded the outcome, nothing follows. " +
   "Otherwise the attempt counts as lost, and its step is retried, fails or pauses. " +
   "Check the run with 'raftoral workflow describe', and answer a paused step with 'raftoral step'";
 // Any other attempt that still waits this long before its timeout is given back, while the server still takes it.

@@ -38,10 +38,8 @@ extension RunExecution {
         if hasStore, uploadsValues(of: command, then: { [self] in propose($0, settle) }) { return }
         let workCount = if case .checkpoint = command { 1 } else { 0 }
         unfinishedWorkCount += workCount
-        runtime.scheduler.proposalCount += 1
         runtime.propose(command) { [self] outcome in
             unfinishedWorkCount -= workCount
-            runtime.scheduler.proposalCount -= 1
             guard state != .stopped else { return }
             if outcome.kind != .again, settle(self, outcome) == .settled { return }
             retry(after: runtime.proposalBackoff(failures: failures)) { execution in

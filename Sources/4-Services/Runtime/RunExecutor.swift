@@ -88,12 +88,6 @@ final class RunScheduler: @unchecked Sendable {
     let isFinishing = Atomic(false)
     /// Set: after the current run, the others wait for the next of these turns. Used on the loop only.
     var awaitedTurns: (any Turns)?
-    /// Set: the same happens once half of the busy runs wait for their commands. Used on the loop only.
-    var halvedTurns: (any Turns)?
-    /// The commands of runs that have no outcome yet. Used on the loop only.
-    var proposalCount = 0
-    /// Fewer runs compute for less time than a further write of the log costs.
-    private static let deferredRunCountMin = 8
     private let jobCountPerTurnMax: Int
     private let lock = Lock()
     private var ready: Deque<RunExecutor> = []
@@ -185,11 +179,9 @@ final class RunScheduler: @unchecked Sendable {
     /// Runs every ready run until it rests and has nothing more to be told, or the turn's share is used up.
     private func pump() {
         var budget = jobCountPerTurnMax
-        while budget > 0, let (executor, laterCount) = takeReady() {
-            let wasBelowHalf = laterCount >= Self.deferredRunCountMin && proposalCount < laterCount
+        while budget > 0, let executor = takeReady() {
             run(executor, &budget)
             if budget == 0 { wake(executor) }
-            if wasBelowHalf, proposalCount >= laterCount - 1, let halvedTurns { awaitedTurns = halvedTurns }
             if let turns = awaitedTurns.take() { return schedulePump(after: turns) }
         }
         lock.lock()
@@ -223,13 +215,13 @@ final class RunScheduler: @unchecked Sendable {
         }
     }
 
-    private func takeReady() -> (RunExecutor, laterCount: Int)? {
+    private func takeReady() -> RunExecutor? {
         lock.lock()
         defer { lock.unlock() }
         guard let executor = ready.popFirst() else { return nil }
         executor.isReady = false
         thread = pthread_self()
-        return (executor, ready.count)
+        return executor
     }
 
     private func takeItem(_ executor: RunExecutor) -> RunExecutor.Item? {
@@ -244,8 +236,4 @@ final class RunScheduler: @unchecked Sendable {
 extension WorkflowRuntime {
     /// Lets the loop end its turn after the run that has it now, so that what the runs have proposed can leave.
     package func yieldLoop(until turns: any Turns) { scheduler.awaitedTurns = turns }
-
-    /// Lets half of the busy runs compute while the log takes the commands of the others. Otherwise all of them would travel in one
-    /// batch, and the loop and the disk would wait for each other in turn.
-    package func overlapWithLog(by turns: any Turns) { scheduler.halvedTurns = turns }
 }

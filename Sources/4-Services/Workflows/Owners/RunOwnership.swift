@@ -43,7 +43,6 @@ final class RunOwnership {
         func log(_ message: StaticString) -> (RunID, String) -> Void {
             { run, reason in machine.run(run).map { node.log(.warning, message, of: $0, ["reason": "\(reason)"]) } }
         }
-        runtime.overlapWithLog(by: environment.turns)
         if let attempts = group.attempts { runtime.admitsAttempt = { attempts.admitsAttempt() } }
         runtime.isFrozen = {
             machine.engine.split != nil && machine.engine.cache[$0.index]?.namespace?.isFrozen == true

@@ -263,8 +263,9 @@ public final class EventLoop: @unchecked Sendable {
         if hasWork || staysAwake() {
             boundPoll(toMillisecond: 0)
         } else if let deadline = loopClock.nextDeadline() {
-            // Rounded up: to wake early would mean to wake twice.
-            boundPoll(toMillisecond: deadline / 1_000_000 + (deadline % 1_000_000 == 0 ? 0 : 1))
+            // Rounded up: to wake early would mean to wake twice. What is due already must not wait for that.
+            let millisecond = deadline / 1_000_000 + (deadline % 1_000_000 == 0 ? 0 : 1)
+            boundPoll(toMillisecond: deadline <= uv_hrtime() ? 0 : millisecond)
         } else {
             uv_timer_stop(pollBound)
         }

@@ -20,6 +20,8 @@ package struct SwiftPart: RunPart {
         var streams = SwiftStreams()
         /// The positions of the steps that have entered or left their step queues since then.
         var requeuedSteps: [UInt32] = []
+        /// Of the open steps. Each entry measures its run, which may have thousands.
+        var openByteCount = 0
     }
 
     func didFetch() { run.swiftMemory.owner = activeOwner }

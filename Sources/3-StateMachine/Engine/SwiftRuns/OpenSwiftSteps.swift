@@ -9,9 +9,7 @@ extension SwiftPart {
     /// An ended run keeps them, for the verdict on running it again.
     package var openSteps: [OpenSwiftStep] { run.state.openSwiftSteps }
 
-    var openByteCount: Int {
-        openSteps.reduce(0) { $0 + ($1.request == nil ? 100 : 300) + $1.name.utf8.count + $1.id.utf8.count }
-    }
+    func didLoad() { run.swiftMemory.openByteCount = openSteps.reduce(0) { $0 + $1.byteCount } }
 
     func index(ofOpenStep position: UInt32) -> Int? {
         let index = openSteps.partitioningIndex { $0.position >= position }
@@ -28,6 +26,7 @@ extension SwiftPart {
                 position: record.position, name: record.key, id: record.call.id, marks: record.call.text,
                 startedIndex: record.index)
             run.state.openSwiftSteps.insert(step, at: index)
+            run.swiftMemory.openByteCount += step.byteCount
         }
         if announcement > openSteps[index].announcement {
             run.state.openSwiftSteps[index].announcement = announcement
@@ -40,11 +39,14 @@ extension SwiftPart {
         guard let index = index(ofOpenStep: position) else { return }
         setSlot(nil, at: index)
         run.function?.openSteps[position] = nil
-        run.state.openSwiftSteps.remove(at: index)
+        run.swiftMemory.openByteCount -= run.state.openSwiftSteps.remove(at: index).byteCount
     }
 }
 
 extension OpenSwiftStep {
+    /// With an allowance for its request to a step queue.
+    fileprivate var byteCount: Int { 300 + name.utf8.count + id.utf8.count }
+
     package var view: OpenStep {
         var step = OpenStep(name: name, call: CallMarks(text: marks, id: id) ?? CallMarks(), index: startedIndex)
         step.announcement = announcement

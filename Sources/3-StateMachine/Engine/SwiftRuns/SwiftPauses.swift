@@ -18,7 +18,9 @@ extension SwiftPart {
     /// An owner has to run the body of a step, although no event says so.
     var hasRetriedStep: Bool { pauses.contains { $0.step?.isExhausted == false } }
 
-    var byteCount: Int { run.state.swiftPauses.reduce(openByteCount) { $0 + ($1.step?.byteCount ?? 0) } }
+    var byteCount: Int {
+        run.state.swiftPauses.reduce(run.swiftMemory.openByteCount) { $0 + ($1.step?.byteCount ?? 0) }
+    }
     var deadline: Int64? {
         let due = pauses.compactMap(\.deadline).min()
         return lapseMilliseconds.map { min($0, due ?? .max) } ?? due

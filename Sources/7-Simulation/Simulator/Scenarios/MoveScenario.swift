@@ -153,11 +153,14 @@ final class MoveScenario {
             workflowID: name + suffix, runID: saved.first { $0.workflowID == name + suffix }?.runID ?? "", stage: stage)
     }
 
-    /// A hold waits for the answers of other shards.
+    /// A hold waits for the answers of other shards, and after a recovery for the operator's release.
     private func hold(_ id: String) {
         let request = HoldRunRequest(namespace: source, query: query, workflowID: id, isForced: true)
         script.wait(for: "the hold of \(id)") { [self] report in
-            script.client.send(request, tolerating: .failedPrecondition) { report($0 != nil) }
+            script.client.call(
+                HoldRunRequest.methodPath, request, HoldRunRequest.Answer.self,
+                expects: { $0.code == .failedPrecondition || $0.message.contains("'raftoral release'") },
+                completion: { report((try? $0.get()) != nil) })
         }
     }
 

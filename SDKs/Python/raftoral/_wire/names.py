@@ -101,4 +101,4 @@ FIRST_RUN_KEY = "run_id"
 # The metadata of ID_IN_USE that names the event which has the first request.
 FIRST_EVENT_KEY = "event_id"
 # The release that this SDK is part of.
-SDK_VERSION = "0.7.0-dev"
+SDK_VERSION = "0.7.0"

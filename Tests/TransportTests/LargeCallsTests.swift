@@ -155,6 +155,24 @@ final class LargeCallsTests: XCTestCase {
         XCTAssertEqual(peers.count { $0.fields(stream: 1)["grpc-status"] == "0" }, 40)
     }
 
+    func test_slowReadersDelayTheReadsOfOthersOnlyOnce() throws {
+        let rig = try rig(outboundByteCountMax: 4_000_000)
+        let peers = (0..<12).map { _ in rig.rawClient() }
+        for peer in peers { _ = rig.request(peer, RawPeer.requestFields("/s/Read"), stream: 1) }
+        var count = 0
+        rig.channel.unary("/s/Read", [], timeout: nil) { if case .success = $0 { count += 1 } }
+        for _ in 0..<5 {
+            XCTAssertEqual(count, 0)
+            for peer in peers {
+                for stream: Int32 in [0, 1] { peer.send(RawPeer.FrameType.windowUpdate, stream: stream, [0, 0, 0, 1]) }
+            }
+            rig.world.advance(milliseconds: WireLimits().stalledOutputMilliseconds / 5 + 5)
+        }
+        XCTAssertEqual(count, 1)
+        XCTAssertTrue(rig.unary("/s/Read") == .success(large))
+        XCTAssertEqual(rig.server.context.counters.stalledConnectionCount, 0)
+    }
+
     func test_aTurnAnswersOnlyAFewLargeReads() throws {
         let rig = try rig()
         var count = 0

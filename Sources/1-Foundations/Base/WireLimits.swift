@@ -60,7 +60,8 @@ public struct WireLimits: Sendable {
     public var outboundByteCountPerConnectionMax = 128 << 20
     /// Unsent output of all connections of one server.
     public var outboundByteCountMax = 256 << 20
-    /// Once calls fail for want of this room, connections that take nothing for so long are cut.
+    /// Once calls fail for want of this room, connections that take nothing for so long are cut. Reads wait as long for
+    /// the responses of other connections to be taken.
     public var stalledOutputMilliseconds: UInt64 = 2_000
     /// Memory of ended streams and frames that one server or channel keeps for reuse.
     public var keptSessionByteCountMax = 4 << 20

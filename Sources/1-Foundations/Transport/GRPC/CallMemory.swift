@@ -39,11 +39,17 @@ extension HTTP2Context {
         return false
     }
 
-    /// Reads can wait, so they leave half of the room for output to the calls that cannot run again.
+    /// Reads can wait, so they leave half of the room for output to the calls that cannot run again. If that half stays
+    /// full, slow readers hold it, and waiting longer would only stall the others.
     var hasRoomForReads: Bool {
-        if outboundByteCount + unsentByteCount <= limits.outboundByteCountMax / 2 { return true }
+        if outboundByteCount + unsentByteCount <= limits.outboundByteCountMax / 2 {
+            readsWaitUntil = nil
+            return true
+        }
         onOutputExceeded()
-        return false
+        let deadline = readsWaitUntil ?? clock.now + .milliseconds(limits.stalledOutputMilliseconds)
+        readsWaitUntil = deadline
+        return clock.now > deadline
     }
 
     /// Whether a read may get an answer of this size now. If so, the answer counts for this turn.

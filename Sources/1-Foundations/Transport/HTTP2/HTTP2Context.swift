@@ -16,6 +16,8 @@ final class HTTP2Context {
     var unsentByteCount = 0
     /// Memory of a server's open calls, as `WireLimits.openCallByteCountMax` counts it.
     var callByteCount = 0
+    /// Set while the half of the output that reads may use is full.
+    var readsWaitUntil: Nanoseconds?
     var onOutputExceeded: () -> Void = {}
 
     var counters = WireCounters()

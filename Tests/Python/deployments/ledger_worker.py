@@ -106,7 +106,7 @@ async def main():
         api_key=token and Path(token).read_text().strip(),
         dns_load_balancing_config=DnsLoadBalancingConfig(), keep_alive_config=KeepAliveConfig(10_000, 5_000))
     worker = Worker(client, task_queue=f"{QUEUE}-orders", workflows=[Order], activities=[book], workflow_runner=UnsandboxedWorkflowRunner())
-    async with app.serve(ADDRESSES), worker:
+    async with app.serve(ADDRESSES, token_file=token), worker:
         mistakes = await asyncio.gather(
             drive("function", lambda name: order.options(id=name).start(name)),
             drive("temporal", lambda name: client.start_workflow(Order.run, name, id=name, task_queue=worker.task_queue)))

@@ -20,5 +20,8 @@ PYTHON
 "$base" -m venv --clear --without-pip "$folder"
 packages "$base" >"$(packages "$folder/bin/python")/base.pth"
 "$folder/bin/python" -m pip install --quiet --disable-pip-version-check --upgrade "${wanted[@]}" >&2
+# The example application runs through this command, which must use the python with these frameworks.
+"$folder/bin/python" -m pip install --quiet --disable-pip-version-check --ignore-installed --no-deps \
+    "$("$base" -m pip freeze | grep '^uvicorn==')" >&2
 "$folder/bin/python" -m pip list --disable-pip-version-check | grep -E '^(pydantic-ai-slim|openai-agents) ' >&2
 echo "$folder/bin/python"

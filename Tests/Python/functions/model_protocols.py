@@ -35,7 +35,7 @@ class Response(NamedTuple):
 
 
 def _words(text):
-    return re.findall(r"\S+\s*", text)
+    return re.findall(r"\S+\s*|\s+", text)
 
 
 def _halves(text):

@@ -134,6 +134,20 @@ test("after a rollback, any write may drop a field that holds its default, but n
   equal((await call(written, { count: 0, fee: 1 }, (ctx) => (ctx.state = { count: 5, fee: 1 }))).state, { count: 5, fee: 1 });
 });
 
+test("the defaults that a waiting call has seen stay unset if older code ends it", async () => {
+  const [initial, older] = [{ item: { text: "a" } }, ({ item: { text } }) => ({ item: { text } })];
+  const newer = ({ item: { text, language = "en" } }) => ({ item: { text, language } });
+  const editLater = (ctx) => ctx.receive("go").then(() => Object.assign(ctx.state.item, { text: "b" }));
+  for (const stored of [pack(), pack(initial)]) {
+    const run = granted(stored);
+    await advance(run, appOf(initial, editLater, newer));
+    run.signal("go");
+    const { written } = await advance(run, appOf(initial, editLater, older));
+    const { state } = await call(written, initial, (ctx) => (ctx.state.item = { text: "c" }), older);
+    equal(state, { item: { text: "c" } });
+  }
+});
+
 test("a waiting call survives a rollback unless it has set the new field", async () => {
   for (const stored of [pack(), pack({ count: 1 })]) {
     for (const tier of ["none", "gold"]) {

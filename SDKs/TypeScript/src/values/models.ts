@@ -12,6 +12,8 @@ import { issueText, notesOf, type Rules, withNotes } from "./rules";
 
 export interface Loaded {
   value: unknown;
+  /** What it was read from. Its notes go into what is written. */
+  source?: Payload;
   /** Where defaults and the schema have added or dropped fields. Paths begin with "value". */
   gaps: Gap[];
   /** The unknown fields that are set. Without a schema, they remain in the value. */
@@ -199,7 +201,7 @@ export class Model {
       });
     const kept = this.schema ? [] : unknownFields(given, defaults, declared);
     const unknown: UnknownFields[] = kept.map((one) => ({ ...one, dropped: setKeys(one, one.dropped) }));
-    if (!missing.length && !this.schema) return { value: given, gaps: [], unknown, unset: [...unset] };
+    if (!missing.length && !this.schema) return { value: given, source: stored, gaps: [], unknown, unset: [...unset] };
     if (stored && missing.length) {
       // A schema that derives a field from an older one must not find the default in its place.
       const tried = this.validate(this.take(stored));
@@ -225,7 +227,7 @@ export class Model {
         );
       if (this.schema) unknown.push({ ...gap, dropped, moved });
     }
-    return { value: result.value, gaps, unknown, unset: [...unset] };
+    return { value: result.value, source: stored, gaps, unknown, unset: [...unset] };
   }
 
   /** A default in the place of a renamed field would be a wrong value. A schema may have moved the right one there. */

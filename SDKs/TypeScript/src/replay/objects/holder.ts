@@ -99,7 +99,7 @@ export class Holder {
       this.loaded = this.run.views.see(`state-${++this.loadCount}`, model, stored, true);
       this.state = this.loaded.value;
       this.findLostField = stored && watchUnknown(this.loaded);
-      if (!stored) this.blank = model.pack(this.state);
+      if (!stored) this.blank = model.pack(this.state, this.loaded.source);
     } catch (error) {
       this.run.stall(error instanceof Unfit ? stallingAs(error, "UnfitState") : error);
       throw error;
@@ -121,7 +121,7 @@ export class Holder {
     const { model } = this.served;
     const { state } = this;
     this.checkLosses();
-    const packed = model.pack(state, blank ? undefined : stored);
+    const packed = model.pack(state, loaded.source);
     // The next call of a new key must see the same drawn defaults.
     if (blank && isSame(blank, packed) && (this.loadCount > 1 || !model.isDrawn(blank)))
       return stored && marker(STATE_NAME, { state: { payloads: [] } });

@@ -137,11 +137,14 @@ final class ConnectAndListenTests: LoopTestCase {
         defer { silent.close() }
         var outcomes: [Outcome] = []
         loop.network.connect(to: silent.address, timeout: .seconds(60)) { outcomes.append($0) }
-        loop.network.connect(to: HostPort(host: "localhost", port: 1), timeout: .seconds(60)) { outcomes.append($0) }
         loop.run(until: { false }, within: .milliseconds(1))
+        // The loop does not run again, so this one still looks its name up.
+        loop.network.connect(to: HostPort(host: "localhost", port: 1), timeout: .seconds(60)) { outcomes.append($0) }
         loop.close()
         XCTAssertEqual(outcomes.count, 2)
-        guard case .failure(.closedLocally) = outcomes.first else { return XCTFail("\(outcomes)") }
+        for outcome in outcomes {
+            guard case .failure(.closedLocally) = outcome else { return XCTFail("\(outcomes)") }
+        }
     }
 
     func testListenerRestsWhileThereAreNoDescriptors() throws {

@@ -37,7 +37,7 @@ def address(program, tmp_path_factory):
     try:
         yield development_server(started) if "reference" in VARIANTS else started.node("--bootstrap").wait_until_running().address
     finally:
-        started.end_all()
+        started.end_shared()
 
 
 @pytest.fixture(params=["python", "typescript"])

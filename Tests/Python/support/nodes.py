@@ -224,6 +224,12 @@ class Processes:
         for program in self.started:
             program.end()
 
+    def end_shared(self):
+        """For servers that tests share, and that none of them ends: one that has ended by itself shows why."""
+        ended = [program for program in self.started if not program.is_running]
+        self.end_all()
+        assert not ended, f"{ended[0].command} ended with {ended[0].wait()}:\n{ended[0].err.text[-6000:]}"
+
 
 def wait_for_voters(node, count):
     def all_vote():

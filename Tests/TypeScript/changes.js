@@ -11,6 +11,7 @@ const { OneRun } = require("./one_run");
 const TASK_COUNT_MAX = 200;
 const counts = { deploys: 0, stalled: 0, continued: 0 };
 const isDraw = (node) => node.kind === "uuid" || node.kind === "random";
+const isSleep = (node) => node.kind === "sleep";
 
 /** A program is a list of parallel branches, each a list of nodes. A label is a node's variable, and its timer's seconds. */
 function newNode(dice, branch, kinds = ["step", "item", "sleep", "receive", "receive", "uuid", "uuid", "random"]) {
@@ -59,6 +60,19 @@ function hasTwins(nodes, areAlike, separates) {
   });
 }
 
+/** For each sleep, the sleeps in a row with it. An edit within such a row passes for a change of their lengths. */
+function rowsOfSleeps(branches) {
+  const rows = {};
+  for (const nodes of branches) {
+    let row = [];
+    for (const node of nodes.filter((one) => !isDraw(one))) {
+      if (!isSleep(node)) row = [];
+      else if (row.push(node.label)) rows[node.label] = [...(rows[node.label] ?? []), row];
+    }
+  }
+  return rows;
+}
+
 function releases(dice) {
   const sameSignal = (one, other) => one.kind === "receive" && other.kind === "receive" && one.name === other.name;
   const sameDraw = (one, other) => isDraw(one) && one.kind === other.kind;
@@ -70,7 +84,13 @@ function releases(dice) {
     if (both.some((nodes) => nodes.every(isDraw) || hasTwins(nodes, sameSignal, (node) => ["step", "item"].includes(node.kind))))
       continue;
     if (edit === "move" && both.some((nodes) => hasTwins(nodes, sameDraw, (node) => !isDraw(node)))) continue;
-    return { programs: [before, after], edit, grade, strict: dice.pick([undefined, undefined, false]) };
+    const edited = [before[branch], after[branch]];
+    const [former, later] = edited.map((nodes) => String(nodes.filter(isSleep).map(({ label }) => label)));
+    const shiftsSleeps = former !== later;
+    // Such a draw would change its place in the row, and nothing would show that.
+    if (shiftsSleeps && edited.some((nodes) => /sleep(,uuid|,random)+,sleep/.test(nodes.map(({ kind }) => kind)))) continue;
+    const rows = shiftsSleeps ? rowsOfSleeps(edited) : {};
+    return { programs: [before, after], edit, grade, rows, strict: dice.pick([undefined, undefined, false]) };
   }
   throw new Error("no edit is visible");
 }
@@ -104,8 +124,8 @@ class Trial {
   seen = {};
   decidedCount = 0;
 
-  constructor(seed, programs, apps) {
-    Object.assign(this, { dice: new Dice(`events ${seed}`), programs, apps });
+  constructor(seed, made, apps) {
+    Object.assign(this, { dice: new Dice(`events ${seed}`), ...made, apps });
   }
 
   async deploy(release) {
@@ -133,11 +153,15 @@ class Trial {
   }
 
   judge(answer) {
-    const fired = this.run.all("timerFired").map((event) => this.run.events[event.startedEventId - 1]);
-    const spans = fired.map((event) => String(event.timerStartedEventAttributes.startToFireTimeout.seconds));
+    const spans = {};
+    for (const { startedEventId } of this.run.all("timerFired")) {
+      const { timerId, startToFireTimeout } = this.run.events[startedEventId - 1].timerStartedEventAttributes;
+      spans[timerId] = (spans[timerId] ?? 0) + Number(startToFireTimeout.seconds);
+    }
     for (const [label, value] of Object.entries(answer)) {
       assert.notEqual(value, "fallback", `${label} has caught a changed model`);
-      assert(value !== "expired" || spans.includes(label), `${label} has expired by the timer of another wait`);
+      const hasTimer = [Number(label), ...(this.rows[label]?.flat() ?? [])].some((span) => Object.values(spans).includes(span));
+      assert(value !== "expired" || hasTimer, `${label} has expired by the timer of another wait`);
       assert.deepEqual(value, this.seen[label] ?? value, `${label} has another value than before`);
     }
     const values = Object.values(answer).filter((value) => value !== "expired");
@@ -172,15 +196,19 @@ class Trial {
   }
 }
 
-async function check(seed, { programs, grade, strict }) {
+async function check(seed, made) {
+  const { programs, edit, grade, strict } = made;
   const apps = programs.map((program) => appOf(program, strict));
   for (let taskCount = 1; taskCount < TASK_COUNT_MAX; taskCount++) {
-    const trial = new Trial(seed, programs, apps);
+    const trial = new Trial(seed, made, apps);
     await trial.deploy(0);
     assert.ifError(await trial.advance(taskCount));
     if (trial.run.isClosed()) return;
     await trial.change(1, grade);
-    assert.ifError(await trial.advance(trial.dice.below(3)));
+    const stall = await trial.advance(trial.dice.below(3));
+    // A changed model may meet a signal that has waited since before the deploy. The rollback must take it.
+    if (trial.release && edit === "model" && /signal .* does not fit/.test(stall?.message)) await trial.deploy(0);
+    else assert.ifError(stall);
     if (trial.release && !trial.run.isClosed()) await trial.change(0, grade);
     assert.ifError(await trial.advance(TASK_COUNT_MAX));
     assert(trial.run.isClosed(), "the run does not end");

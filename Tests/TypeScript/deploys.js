@@ -184,8 +184,10 @@ class Shop {
     const began = await ctx.now();
     if (!ctx.isReplaying) this.write(line.name, cents, { asked: line.seconds });
     await (line.form === "sleep" ? ctx.sleep(1000 * line.seconds) : this.receive(ctx, line));
+    // Reading the clock is a step, after which the other version may continue.
+    if (!ctx.isReplaying) this.write(line.name, cents, { woke: line.seconds });
     const waited = ((await ctx.now()) - began) / 1000;
-    if (!ctx.isReplaying) this.write(line.name, cents, { asked: line.seconds, waited });
+    if (!ctx.isReplaying) this.write(line.name, cents, { waited });
   }
 }
 

@@ -154,12 +154,12 @@ def check_order(versions, cents, returned, entries, may_lose_note):
         for seen, last in zip(entry["seen"], returned, strict=False):
             length = 2 if seen[0] in unprotected else 3
             assert seen[:length] == last[:length], f"{entry} contradicts {returned}"
-    asked = {}
+    # A wait lasts as long as the versions ask that begin it and end it.
+    lengths = collections.defaultdict(dict)
     for entry in entries:
+        (asked := lengths[entry["what"]]).update({end: entry[end] for end in ("asked", "woke") if end in entry})
         if "waited" in entry:
-            assert entry["waited"] > max(entry["asked"], asked.get(entry["what"], 0)) - 0.005, f"{entry} has woken early"
-        elif "asked" in entry:
-            asked[entry["what"]] = entry["asked"]
+            assert entry["waited"] > max(asked["asked"], asked["woke"]) - 0.005, f"{entry} has woken early, after {asked}"
 
 
 def check_states(states, entries):

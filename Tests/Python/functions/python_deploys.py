@@ -194,9 +194,12 @@ class Shop:
             write(self.name, line["name"], cents, asked=line["seconds"])
         with contextlib.suppress(TimeoutError):
             await (ctx.sleep(line["seconds"]) if line["form"] == "sleep" else self.receive(ctx, line))
+        # Reading the clock is a step, after which the other version may continue.
+        if not ctx.is_replaying:
+            write(self.name, line["name"], cents, woke=line["seconds"])
         waited = (await ctx.now() - began).total_seconds()
         if not ctx.is_replaying:
-            write(self.name, line["name"], cents, asked=line["seconds"], waited=waited)
+            write(self.name, line["name"], cents, waited=waited)
 
 
 class SoldOut(raftoral.Failed):

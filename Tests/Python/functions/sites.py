@@ -10,6 +10,7 @@ import uuid
 
 import pytest
 import raftoral
+from temporalio.api.enums.v1 import WorkflowTaskFailedCause
 
 from functions import runtimes
 from functions.sealing import Sealing
@@ -26,6 +27,8 @@ RUNTIMES = {runtimes.language_of(name): name for name in VARIANTS if runtimes.la
 needs_raftoral = pytest.mark.skipif("reference" in VARIANTS, reason="Temporal's server lacks this")
 # The values of a worker's option `step_calls`, for tests that draw one.
 STEP_CALLS = "", "", "task", "separate"
+# A signal has arrived while the run was ending.
+NO_STALL = WorkflowTaskFailedCause.WORKFLOW_TASK_FAILED_CAUSE_UNHANDLED_COMMAND
 PYTHON_PATH = f"PYTHONPATH={REPOSITORY / 'SDKs/Python'}:{REPOSITORY / 'Tests/Python'}"
 PYTHON = ["env", PYTHON_PATH, sys.executable, "-B"]
 # Hundreds of workers start, and each would compile the SDK again.

@@ -16,10 +16,9 @@ import diagnosis_pb2 as pb
 import pytest
 import raftoral
 from diagnosis_pb2_grpc import DiagnosisServiceStub
-from temporalio.api.enums.v1 import WorkflowTaskFailedCause
 
 from functions.generated_apps import KEYS, REMEDIES, SAFE_EDITS, Apps, check_order, check_states, lines, value
-from functions.sites import STEP_CALLS, Site, needs_raftoral, result
+from functions.sites import NO_STALL, STEP_CALLS, Site, needs_raftoral, result
 from support import run_options
 from support.nodes import wait_for
 from support.temporal_player import Player
@@ -29,8 +28,6 @@ ROUND_COUNT = run_options.size(1, 50)
 OLD, NEW = 0, 1
 RESTING = pb.WAIT_REASON_SIGNAL, pb.WAIT_REASON_CHILD, pb.WAIT_REASON_KEY
 FAILED = "workflow_task_failed_event_attributes"
-# A signal has arrived while the run was ending.
-NO_STALL = WorkflowTaskFailedCause.WORKFLOW_TASK_FAILED_CAUSE_UNHANDLED_COMMAND
 
 
 class Shop:

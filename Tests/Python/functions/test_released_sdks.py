@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from functions.generated_programs import Generator, Judge, signals
-from functions.sites import IS_LONG, Site, failure, interpreter, needs_raftoral, result
+from functions.sites import IS_LONG, NO_STALL, Site, failure, interpreter, needs_raftoral, result
 from support.nodes import PATIENCE, wait_for
 
 pytestmark = needs_raftoral
@@ -147,5 +147,7 @@ def test_a_released_worker_and_todays_take_turns_with_generated_runs(site, packa
     wait_for("all children end", lambda: not site.player(runs[0]).call("CountWorkflowExecutions", query=running).count)
     for run, program, returned in zip(runs, programs, results, strict=True):
         (judge := Judge(program, [entry for entry in site.ledger() if entry["id"].split("/")[0] == run.id])).check_effects()
-        assert returned == judge.expected(program) and not site.events(run, "workflow_task_failed")
+        assert returned == judge.expected(program)
+        # The signal of a branch that has lost its race may arrive at any time.
+        assert {failed.cause for failed in site.events(run, "workflow_task_failed")} <= {NO_STALL}
     assert "waits for a fix" not in released.err.text + todays.err.text

@@ -20,6 +20,8 @@ class Generator:
             fields["large"] = self.random.random() < 0.08
         if self.has_new_calls and kind in ("step", "saga"):
             fields["hasId"] = self.random.random() < 0.5
+        if self.has_new_calls and kind == "saga":
+            fields["namesOuter"] = True
         if self.has_new_calls and kind == "child":
             fields["labelled"] = self.random.random() < 0.5
         return {"kind": kind, "name": f"{kind}{next(self.numbers)}", **fields}

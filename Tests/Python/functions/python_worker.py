@@ -588,7 +588,7 @@ async def generated(ctx, program):
     def inputs(node):
         return [part | {"cargo": cargo_of(node)} if node.get("large") else part for part in node["parts"]]
 
-    async def do(node):
+    async def do(node, outer=ctx):
         match node["kind"]:
             case "step":
                 if node.get("shows"):
@@ -625,17 +625,17 @@ async def generated(ctx, program):
                 labels = {"attributes": {"Node": node["name"]}} if node.get("labelled") else {}
                 return unloaded(node, await ctx.child(generated.options(id=f"{ctx.id}/{node['name']}", **labels), inputs(node)[0]))
             case "all":
-                return await asyncio.gather(*map(do, node["parts"]))
+                return await asyncio.gather(*(do(part, outer) for part in node["parts"]))
             case "race":
-                winner = await first(**{part["name"]: do(part) for part in node["parts"]})
+                winner = await first(**{part["name"]: do(part, outer) for part in node["parts"]})
                 return await do({"kind": "step", "name": f"{node['name']}:{winner}"})
             case "saga":
                 with contextlib.suppress(Failed):
-                    async with ctx.saga() as undo:
+                    async with (outer if node.get("namesOuter") else ctx).saga() as undo:
                         undo.options(**options(node))(effect, node)
-                        return await do(node["parts"][0])
+                        return await do(node["parts"][0], undo)
                 return "compensated"
-        return [await do(part) for part in node["parts"]]
+        return [await do(part, outer) for part in node["parts"]]
 
     return loaded(program.get("cargo"), await do(program))
 

@@ -43,8 +43,15 @@ async def run_all(site, programs, harm):
                 assert error.type == "Cancelled" and None in messages or error.type == "TimedOut" and limit, name
                 return "cancelled"
 
+    async def run_or_explain(name):
+        try:
+            return await run(name)
+        except TimeoutError:
+            views = [site.processes.run(*words, "-n", "shop", "-a", site.address)[1] for words in (["status"], ["workflow", "describe", name])]
+            raise AssertionError("\n".join([f"{name} has not ended", *views])) from None
+
     async with site.app.connect(site.address, namespace="shop", timeout=PATIENCE):
-        results, faults = asyncio.gather(*map(run, programs)), collections.Counter()
+        results, faults = asyncio.gather(*map(run_or_explain, programs)), collections.Counter()
         for fault in itertools.islice(itertools.cycle(["kill worker", "kill node", "freeze worker", "freeze node"]), COUNT // 25):
             if not (await asyncio.wait([results], timeout=1))[0]:
                 await asyncio.to_thread(harm, fault)

@@ -47,10 +47,10 @@ async def interpret(ctx, program):
         begun.remove(name)
         return [result, messages.get(name)]
 
-    async def sequence(node):
-        return [await do(part) for part in node["parts"]]
+    async def sequence(node, outer):
+        return [await do(part, outer) for part in node["parts"]]
 
-    async def do(node):
+    async def do(node, outer):
         match kind := node["kind"]:
             case "step":
                 return await step(node)
@@ -62,26 +62,26 @@ async def interpret(ctx, program):
             case "child":
                 return await ctx.child(FUNCTIONS[node["name"]].options(id=f"{ctx.id}/{node['name']}", reuse=True), node["parts"][0])
             case "race" | "all" | "fan":
-                results = await asyncio.gather(*map(do, node["parts"]), return_exceptions=kind != "race")
+                results = await asyncio.gather(*(do(part, outer) for part in node["parts"]), return_exceptions=kind != "race")
                 if failures := [one for one in results if isinstance(one, BaseException)]:
                     raise failures[0] if kind == "all" else raftoral.Failed(f"these have failed: {failures}")
                 return results
             case "reminder":
                 timer = asyncio.create_task(ctx.sleep(node["seconds"]))
                 try:
-                    return await sequence(node)
+                    return await sequence(node, outer)
                 finally:
                     timer.cancel()
             case "saga":
-                async with ctx.saga() as undo:
+                async with outer.saga() as undo:
                     undo.options(name=node["name"], attempts=1)(perform, node, 0)
-                    return await sequence(node)
+                    return await sequence(node, undo)
             case _:
-                return await sequence(node)
+                return await sequence(node, outer)
 
     ctx.on_update("ask", tell, validator=lambda name: name in begun)
     asyncio.create_task(listen())
-    return await do(program)
+    return await do(program, ctx)
 
 
 FUNCTIONS = {name: app.function(name=name)(interpret) for name in ["Root", *(f"child{number}" for number in range(1_000))]}

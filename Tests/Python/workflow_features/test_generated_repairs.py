@@ -48,6 +48,10 @@ class Trial:
         self.ledger.failing = {path[-1]["name"]}
         if path[-2]["kind"] in ("fan", "all"):
             self.ledger.failing.add(self.random.choice([part for part in path[-2]["parts"] if part["kind"] == "step"])["name"])
+        # A function's step that raises `Failed` gets no retry, so the message of a parallel step may follow its failure.
+        parallel = [part for node in path if node["kind"] in ("fan", "all") for part in node["parts"] if part is not path[-1]]
+        if self.sdk == "functions" and any(part.get("extra") in ("signal", "update") for part in parallel):
+            self.generator.is_plain = False
 
     def around(self, name, *kinds):
         return {node["name"] for node in self.paths[name][:-1] if node["kind"] in kinds}

@@ -30,7 +30,6 @@ class Cluster:
         self.fault_counts, self.restore_count = collections.Counter(), 0
         self.start([0], "--bootstrap")
         self.join(ALL[1:], self.nodes[0])
-        command(self.processes, self.nodes[0], "release", "--yes")
 
     @property
     def dead(self):
@@ -124,6 +123,7 @@ class Cluster:
                 async with calls.held():
                     await asyncio.to_thread(fault, place)
                 await asyncio.to_thread(self.complete_restore)
+                await asyncio.to_thread(command, self.processes, self.nodes[0], "release", "--yes")
             else:
                 await asyncio.to_thread(fault, place)
 

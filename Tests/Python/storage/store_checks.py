@@ -13,6 +13,8 @@ from support.wire_fields import decode
 # Fields of `ExecutionState` in proto/temporal/engine.proto, and of a message in its outbox.
 BUFFERED, PARENT, CHILDREN, OUTBOX, SLOT, CHANGE_COUNT = 13, 21, 23, 24, 47, 53
 CHILD_START, CHILD_END = 4, 7
+# The kind of the rows in `run_tasks` that stay after a run's end.
+NOTICE = 91
 
 
 def back_up(processes, node):
@@ -37,6 +39,7 @@ def histories(store):
 
 def contradictions(store):
     """Where the derived tables of one store disagree with its runs."""
+    tasks = "FROM run_tasks WHERE namespace IN (SELECT number FROM namespaces WHERE record NOT NULL)"
     checks = {
         "run_counts differs from the runs": """SELECT * FROM (SELECT namespace, type, status, count(*) FROM run_states GROUP BY 1, 2, 3
             EXCEPT SELECT * FROM run_counts) UNION ALL SELECT * FROM (SELECT * FROM run_counts
@@ -50,8 +53,8 @@ def contradictions(store):
         "a wait has no running run": "SELECT run FROM run_waits EXCEPT SELECT run FROM run_states WHERE status = 1",
         "events without a run": "SELECT run FROM run_events EXCEPT SELECT run FROM run_states",
         "attributes without a run": "SELECT run, closed_ms FROM run_attributes EXCEPT SELECT run, closed_ms FROM run_states",
-        "a task without an active run": """SELECT run FROM run_tasks WHERE namespace IN (SELECT number FROM namespaces WHERE record NOT NULL)
-            EXCEPT SELECT run FROM run_states WHERE status = 1 OR due_ms NOT NULL""",
+        "a task without an active run": f"SELECT run {tasks} AND kind != {NOTICE} EXCEPT SELECT run FROM run_states WHERE status = 1 OR due_ms NOT NULL",
+        "a notice without its run": f"SELECT run, due_ms {tasks} AND kind = {NOTICE} EXCEPT SELECT run, closed_ms FROM run_states",
         "a history is not whole": """SELECT run FROM run_states AS r
             WHERE history_bytes != (SELECT total(length(events)) FROM run_events WHERE run = r.run)""",
         "an id has two running runs": "SELECT namespace, workflow_id FROM run_states WHERE status = 1 GROUP BY 1, 2 HAVING count(*) > 1",

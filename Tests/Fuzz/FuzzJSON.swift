@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralCluster
 import RaftoralTransport
 
 @testable import RaftoralProtoJSON
@@ -24,7 +25,9 @@ enum FuzzJSON {
         case 2: _ = try? transcoder.json(type, message: rest)
         default:
             let head = HTTPRequestHead(authority: rest)
-            _ = BrowserGuard(names: ["node"], added: ["proxy:1"]).refusal(of: head, isForAPI: true)
+            var configuration = NodeConfiguration(address: HostPort(host: "node", port: 1), dataDirectory: "data")
+            configuration.httpHosts = ["proxy:1"]
+            _ = BrowserGuard(configuration, at: configuration.address).refusal(of: head, isForAPI: true)
             _ = (ProviderJSON(rest), ProviderJSON(claimsOf: head.authority))
             _ = APIRoutes.shared.find("GET", RequestTarget(Array("/namespaces/".utf8) + rest))
             let target = RequestTarget(Array("/?\(name)".utf8) + rest)

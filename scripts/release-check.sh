@@ -181,7 +181,7 @@ runtimes() {
 # The tests of agents at full length, on the oldest and the newest frameworks that the SDK accepts.
 agents() {
     local end interpreter
-    make build || return
+    scripts/deps.sh chromium && make build || return
     for end in oldest newest; do
         interpreter=$(scripts/testing/agent-frameworks.sh "$end") || return
         # These files skip a case only on the workers that it is not meant for, so skips are not reported.

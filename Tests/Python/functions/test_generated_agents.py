@@ -26,6 +26,8 @@ from support import run_options
 pytestmark = needs_raftoral
 CLIENTS = ["pydantic-chat", "pydantic-responses", "pydantic-anthropic", "pydantic-google", "pydantic-groq", "openai-responses", "openai-chat"]
 AGENT_COUNT = run_options.size(6, 300)
+# A second, replayed agent continues a stored response, after a merged request and a dynamic system prompt.
+KEPT_SEEDS = {"pydantic-responses": [815635348]}
 PATIENCE_SECONDS = 120
 INNER_TEXT = re.compile("fine|paid|refunded|Tool execution was not")
 # What the model and the frameworks draw, and the suffix that a durable run gives to the id of a call.
@@ -178,7 +180,7 @@ def compared(name, expected, found):
 def test_a_durable_agent_gives_what_the_plain_run_gives(model, client):
     async def compare():
         async with contextlib.aclosing(Comparison(client, model)) as comparison:
-            for seed in range(first := run_options.seed(1), first + AGENT_COUNT):
+            for seed in [*range(first := run_options.seed(1), first + AGENT_COUNT), *KEPT_SEEDS.get(client, ())]:
                 try:
                     if differences := await comparison.differences(seed):
                         pytest.fail("\n".join(differences), pytrace=False)

@@ -53,8 +53,13 @@ class StepModel(WrapperModel):
             for part in parts:
                 if getattr(part, "tool_call_id", None):
                     part.tool_call_id = ids.of(part.tool_call_id)
+                # Each run makes the dynamic system prompts of its history anew.
+                if getattr(part, "dynamic_ref", None):
+                    part.timestamp = self.began
             message.parts = parts
-        set_recorded_times([one for one in copies if one.run_id == self.run_id], self.began)
+        # The framework may merge the prompt with a request that ends the history, and that message has no id of a run.
+        earlier = [place for place, one in enumerate(copies, 1) if isinstance(one, ModelResponse) and one.run_id != self.run_id]
+        set_recorded_times(copies[max(earlier, default=0) :], self.began)
         return copies
 
     async def request(

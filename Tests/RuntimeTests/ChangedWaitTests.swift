@@ -50,6 +50,31 @@ final class ChangedWaitTests: XCTestCase {
         }
     }
 
+    func test_aWaitEndsByTheClustersClock_whateverItsOwnerHas() throws {
+        let end = Date(timeIntervalSince1970: Double(TestClock().logMilliseconds) / 1000 + 11)
+        let waits: [@Sendable (WorkflowContext) async throws -> Void] = [
+            { try await $0.sleep(until: end) }, { _ = try await $0.next(go, within: .seconds(10)) },
+        ]
+        for error: Int64 in [-3_600_000, -500, 500, 3_600_000] {
+            for (kind, wait) in waits.enumerated() {
+                let code = Strict { context in
+                    try await context.sleep(for: .seconds(1))
+                    try await wait(context)
+                    return 0
+                }
+                let (cluster, id) = try TestCluster.running(code, until: 0)
+                cluster.clock.errorMilliseconds = error
+                cluster.run(until: .seconds(5))
+                cluster.signal("go", #""unfit""#)
+                cluster.signal("raftoral/discard/go", "100")
+                cluster.run(until: .seconds(20))
+                let run = try cluster.run(id)
+                XCTAssertEqual(run.endedMilliseconds - run.startedMilliseconds, 11_000, "\(error), wait \(kind)")
+                XCTAssertLessThan(run.records.count, 10, "\(error), wait \(kind)")
+            }
+        }
+    }
+
     func test_anyDateEndsASleepOrNeverDoes() throws {
         for (seconds, status) in [
             (-1e30, WorkflowStatus.completed), (0, .completed), (.nan, .completed), (.infinity, .running),

@@ -105,7 +105,7 @@ final class TestCluster {
     func apply(_ command: Command, origin: ProposalID? = nil) -> CommandResult {
         index = index + 1
         let context = ApplyContext(
-            group: 1, index: index, timeMilliseconds: clock.wallMilliseconds, origin: origin)
+            group: 1, index: index, timeMilliseconds: clock.logMilliseconds, origin: origin)
         var results: [CommandResult] = []
         for node in nodes {
             results.append(node.machine.apply(command, context).result)
@@ -120,7 +120,7 @@ final class TestCluster {
     @discardableResult
     func execute(_ command: ExecutionCommand) -> ExecutionResult {
         index = index + 1
-        let context = ApplyContext(group: 1, index: index, timeMilliseconds: clock.wallMilliseconds)
+        let context = ApplyContext(group: 1, index: index, timeMilliseconds: clock.logMilliseconds)
         let results = nodes.map { node in
             let result = node.machine.apply(command, context).result
             node.notify()
@@ -154,7 +154,7 @@ final class TestCluster {
                 guard observe() else { return }
                 continue
             }
-            let due = nodes[0].machine.dueTimers(at: clock.wallMilliseconds)
+            let due = nodes[0].machine.dueTimers(at: clock.logMilliseconds)
             if !due.isEmpty {
                 for fire in due { apply(.timerFire(fire)) }
                 guard observe() else { return }
@@ -169,7 +169,7 @@ final class TestCluster {
     private func nextTime() -> Nanoseconds? {
         let durable = nodes[0].machine.nextDeadlineMilliseconds.map {
             // Nanoseconds end after 584 years.
-            clock.now + .milliseconds(UInt64(min(max(0, $0 - clock.wallMilliseconds), Int64(1) << 42)))
+            clock.now + .milliseconds(UInt64(min(max(0, $0 - clock.logMilliseconds), Int64(1) << 42)))
         }
         return [durable, clock.nextDue].compactMap { $0 }.min()
     }

@@ -67,7 +67,10 @@ final class TestClock: Clock {
     }
 
     private(set) var now: Nanoseconds = 0
-    var wallMilliseconds: Int64 { 1_700_000_000_000 + Int64(now / 1_000_000) }
+    /// How far the clocks of the owners are ahead of the log's.
+    var errorMilliseconds: Int64 = 0
+    var logMilliseconds: Int64 { 1_700_000_000_000 + Int64(now / 1_000_000) }
+    var wallMilliseconds: Int64 { logMilliseconds + errorMilliseconds }
     private var timers: [Timer] = []
     private var count = 0
 

@@ -67,8 +67,9 @@ extension WorkflowContext {
         -> HistoryEvent
     {
         var call = first
+        var knownTime: Int64?
         while true {
-            let record = try await waitOnce(call, length, validator)
+            let record = try await waitOnce(call, length, validator, at: knownTime)
             let execution = execution.value
             // An earlier wait, which was cancelled, may have received the message.
             let own = execution.branches.caller.anchor.position.flatMap { execution.run.record(at: $0) }
@@ -76,6 +77,8 @@ extension WorkflowContext {
                 length = .until(milliseconds: begun.saturatingSum(Int64(clamping: milliseconds)))
             }
             guard record.value == nil, execution.run.format.extendsWaits else { return record }
+            // A wait for a date ends early if the owner's clock is ahead. By that clock, each further one would end at once.
+            knownTime = call.isDated ? record.timeMilliseconds : nil
             call.id = Self.extensionID
             call.isDated = true
             if execution.calls.expects(call) { continue }
@@ -85,11 +88,11 @@ extension WorkflowContext {
         }
     }
 
-    private func waitOnce(_ call: Call, _ length: WaitLength, _ validator: UpdateValidators.Check?) async throws
-        -> HistoryEvent
-    {
+    private func waitOnce(
+        _ call: Call, _ length: WaitLength, _ validator: UpdateValidators.Check?, at knownTime: Int64?
+    ) async throws -> HistoryEvent {
         try await awaited(call, validator: validator) { run, epoch, claim in
-            let rest = length.rest(at: execution.value.runtime.clock.wallMilliseconds)
+            let rest = length.rest(at: knownTime ?? execution.value.clusterMilliseconds)
             guard call.kind.isMessage else {
                 return .timerStart(
                     .init(
@@ -104,5 +107,12 @@ extension WorkflowContext {
                     durationMilliseconds: rest.map { max(1, $0) } ?? 0, isUpdate: call.kind == .update,
                     call: claim.marks ?? traitsAlone))
         }
+    }
+}
+
+extension RunExecution {
+    /// The owner's clock may be behind, but the cluster's time has passed what the run has recorded.
+    fileprivate var clusterMilliseconds: Int64 {
+        max(runtime.clock.wallMilliseconds, run.records.last?.timeMilliseconds ?? run.startedMilliseconds)
     }
 }

@@ -120,11 +120,7 @@ def worker_deployments(p):
     entries = {"upsert_entries": {"commit": payload("abc")}}
     p.call("UpdateWorkerDeploymentVersionMetadata", deployment_version=versioned.version("1"), **entries)
     p.call("DescribeWorkerDeploymentVersion", deployment_version=versioned.version("1"))
-    p.until(
-        lambda found: found.worker_deployment_info.routing_config_update_state == 2,
-        "DescribeWorkerDeployment",
-        deployment_name=p.name,
-    )
+    p.call("DescribeWorkerDeployment", deployment_name=p.name)
     p.until(lambda page: any(each.ramping_version_summary.version for each in page.worker_deployments), "ListWorkerDeployments")
     p.start(versioning_override=versioned.pin("1"))
     task = p.until(

@@ -63,6 +63,9 @@ EXCEPTIONS = {
         "ResetPointInfo.binary_checksum", "WorkflowTaskStartedEventAttributes.worker_version",
     ],
     "has no status, and is sent for a ramping version that has had no poll": ["WorkerDeploymentVersionSummary.drainage_info"],
+    "can stay IN_PROGRESS for good on Temporal's server (its issue 11842); test_worker_deployments.py checks ours": [
+        "WorkerDeploymentInfo.routing_config_update_state",
+    ],
     "runs are kept without a limit of time": ["ResetPointInfo.expire_time"],
     "the description of the run has these reset points": ["WorkflowExecutionStartedEventAttributes.prev_auto_reset_points"],
     "we serve the wait stage ADMITTED": ["UpdateWorkflowExecution: PERMISSION_DENIED"],

@@ -4,6 +4,7 @@ import json
 
 import grpc
 import pytest
+from temporalio.api.enums.v1 import RoutingConfigUpdateState
 
 from support import public_api
 from support.many_runs import LoadedNode
@@ -85,6 +86,13 @@ def test_only_what_is_unused_is_deleted(p):
     assert delete(p, "unused") == delete(p, "unused") == Code.OK
     assert builds(p) == ["polled", "ramping", "current"]
     assert code(p.attempt("DeleteWorkerDeployment", deployment_name=p.name)) == Code.FAILED_PRECONDITION
+
+
+def test_a_change_of_routing_is_complete_with_its_response(p):
+    create(p, "1", "2")
+    assert [code(p.route("1")), code(p.route("2", 10))] == [Code.OK] * 2
+    info = p.call("DescribeWorkerDeployment", deployment_name=p.name).worker_deployment_info
+    assert info.routing_config_update_state == RoutingConfigUpdateState.ROUTING_CONFIG_UPDATE_STATE_COMPLETED
 
 
 def test_the_oldest_unused_version_gives_its_place_to_version_101(p):

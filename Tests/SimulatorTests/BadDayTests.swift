@@ -38,6 +38,12 @@ final class BadDayTests: XCTestCase {
             (1...6).map { "\($0 * 100) function plain payment 25000" } + ["3000 switchSites 1000"])
     }
 
+    /// The step has just begun, so its worker has only polls open until the node sends its clients away.
+    func testASwitchIsAnnouncedToAWorkerThatOnlyPolls() throws {
+        try check(
+            nodes: 1, archive: true, ["4100 function plain empty 300 payment 20000", "4677 switchSites 1000"])
+    }
+
     func testSlowDisksElectALeader() throws {
         try check(nodes: 3, ["0 slowDisks all 1500 killingLeader"])
     }

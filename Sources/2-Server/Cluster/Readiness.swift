@@ -221,7 +221,7 @@ final class Readiness {
         }
         if !wasDismissing { onDismissal() }
         let message = fence.isStopped ? text : "node \(node.id) cannot serve (\(text)): ask another node"
-        server.dismissal = GRPCStatus(.unavailable, message)
+        server.dismissal = fence.dismissal(GRPCStatus(.unavailable, message))
     }
 
     /// Clients gain nothing by leaving a slow node, unless the leader's disk is better.

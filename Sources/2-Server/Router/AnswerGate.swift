@@ -20,10 +20,18 @@ package protocol Lease: AnyObject {
 }
 
 extension Lease {
-    /// Fails a call for lack of the lease. Workers keep their attempts during a switch, if they hear of it.
+    /// Workers keep their attempts during a switch, if they hear of it.
+    private var details: StatusDetails? { isSwitching ? .reason(.standbySwitch) : nil }
+
+    /// Fails a call for lack of the lease.
     func refuse(_ call: any ServiceCall, with status: GRPCStatus) {
         // Details would keep the asking node from looking for another one.
-        call.fail(status, details: isSwitching && !call.isForwarded ? .reason(.standbySwitch) : nil)
+        call.fail(status, details: call.isForwarded ? nil : details)
+    }
+
+    /// What the calls of clients get while the node sends them away.
+    package func dismissal(_ status: GRPCStatus) -> PreparedFailure {
+        details?.prepare(status) ?? PreparedFailure(status)
     }
 }
 

@@ -143,7 +143,7 @@ package final class StandbyServer {
             policy.dismissal = ownPaths.contains(path) ? .stays : .fails
             return policy
         }
-        server.dismissal = refusal
+        server.dismissal = PreparedFailure(refusal)
         server.authorizePatiently { [access = security.access] in
             access?.refusal(of: $0, needing: ownPaths.contains($0.path) ? .admin : .anyone)
         }

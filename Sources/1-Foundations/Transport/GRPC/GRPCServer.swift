@@ -41,13 +41,13 @@ public final class GRPCServer {
     var adminTimeout: Nanoseconds?
 
     /// While it is set, the server sends its clients away, and their calls fail with it (`Method.Dismissal`).
-    package var dismissal: GRPCStatus? {
+    package var dismissal: PreparedFailure? {
         didSet {
             // First, so that a client that is sent away finds the port closed.
             clientPort?.update()
             guard let dismissal, oldValue == nil else { return }
             for connection in connections { connection.dismiss(dismissal) }
-            for connection in plainConnections { connection.dismiss(dismissal) }
+            for connection in plainConnections { connection.dismiss(dismissal.status) }
         }
     }
 

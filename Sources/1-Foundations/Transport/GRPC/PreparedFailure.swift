@@ -5,7 +5,7 @@ package final class PreparedFailure {
     package let status: GRPCStatus
     let fields: HeaderFields
 
-    package init(_ status: GRPCStatus, trailers: Metadata) {
+    package init(_ status: GRPCStatus, trailers: Metadata = Metadata()) {
         invariant(!status.isOK, "a unary call succeeds by its answer")
         self.status = status
         fields = GRPCHeaders.trailersOnly(status, Metadata(), trailers, message: .indexed)

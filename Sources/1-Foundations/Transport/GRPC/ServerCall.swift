@@ -226,12 +226,12 @@ public class ServerCall: HTTP2Stream {
     }
 
     /// The handler is notified, once, and only when it still had something to say.
-    final func cancel(_ status: GRPCStatus) {
+    final func cancel(_ status: GRPCStatus, prepared: PreparedFailure? = nil) {
         guard answer != .ended else { return }
         isCancelled = true
         let notify = onCancel
         outbox.removeAll()
-        conclude(status)
+        conclude(status, prepared: prepared)
         notify?()
     }
 

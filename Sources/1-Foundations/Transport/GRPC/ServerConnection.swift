@@ -95,9 +95,9 @@ final class ServerConnection: HTTP2Connection {
         }
         if route.policy.dismissal != .stays {
             isOfClient = true
-            if let status = server.dismissal {
+            if let failure = server.dismissal {
                 sendAway()
-                if route.policy.dismissal == .fails { return fail(streamID, isEnd, status) }
+                if route.policy.dismissal == .fails { return fail(streamID, isEnd, failure.status, prepared: failure) }
             }
         }
         if route.policy.isCallerProbed { isCallerProbed = true }
@@ -172,11 +172,10 @@ final class ServerConnection: HTTP2Connection {
         fail(streamID, isEnd, status)
     }
 
-    private func fail(_ streamID: Int32, _ isEnd: Bool, _ status: GRPCStatus) {
+    private func fail(_ streamID: Int32, _ isEnd: Bool, _ status: GRPCStatus, prepared: PreparedFailure? = nil) {
         if let route = headers.pointee.route { server.makeRecord?(caller(of: route))?.end(status.code) }
-        GRPCHeaders.submit(
-            trailersOnly: GRPCHeaders.trailersOnly(status, Metadata(), Metadata()), to: self, streamID,
-            isPeerDone: isEnd)
+        let fields = prepared?.fields ?? GRPCHeaders.trailersOnly(status, Metadata(), Metadata())
+        GRPCHeaders.submit(trailersOnly: fields, to: self, streamID, isPeerDone: isEnd)
     }
 
     private func refuse(_ streamID: Int32, _ isEnd: Bool, _ answer: PlainAnswer.Kind) {
@@ -252,11 +251,13 @@ final class ServerConnection: HTTP2Connection {
     }
 
     /// Makes a client connect again. The GOAWAY goes first, so that it repeats its failed calls on the new connection.
-    func dismiss(_ status: GRPCStatus) {
-        for case let stream as HTTP2Exchange in streams { stream.exchange?.dismiss(status) }
+    func dismiss(_ failure: PreparedFailure) {
+        for case let stream as HTTP2Exchange in streams { stream.exchange?.dismiss(failure.status) }
         guard isOfClient || isAtClientPort else { return }
         sendAway()
-        for case let call as ServerCall in streams where call.route.policy.dismissal == .fails { call.cancel(status) }
+        for case let call as ServerCall in streams where call.route.policy.dismissal == .fails {
+            call.cancel(failure.status, prepared: failure)
+        }
     }
 
     var isServerDraining: Bool { server.isDraining }

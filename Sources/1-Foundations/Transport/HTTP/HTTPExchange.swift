@@ -153,6 +153,6 @@ extension GRPCServer {
         route.metrics.startedCount += 1
         var caller = caller
         caller.need = route.policy.need
-        return authorize?(caller) ?? (route.policy.dismissal == .fails ? dismissal : nil)
+        return authorize?(caller) ?? (route.policy.dismissal == .fails ? dismissal?.status : nil)
     }
 }

@@ -55,7 +55,7 @@ final class EmptyNodeServer {
             if !served.contains(path) { policy.dismissal = .fails }
             return policy
         }
-        server.dismissal = refusal
+        server.dismissal = PreparedFailure(refusal)
     }
 
     private func remember(_ address: HostPort) {

@@ -75,6 +75,28 @@ final class ChangedWaitTests: XCTestCase {
         }
     }
 
+    func test_aDateCounts_alsoIfTheOwnersClockIsBehindAndTheLastRecordIsOld() throws {
+        let end = Date(timeIntervalSince1970: Double(TestClock().logMilliseconds) / 1000 + 60)
+        let code = Strict { context in
+            try await context.sleep(for: .seconds(1))
+            try await context.sleep(until: end)
+            return 0
+        }
+        // During an upgrade, the nodes of the previous release read only the duration.
+        for (level, seconds): (UInt32, Int64) in [(11, 60), (10, 3_660)] {
+            let (cluster, id) = try TestCluster.running(code, level: level, until: 0)
+            cluster.clock.errorMilliseconds = -3_600_000
+            cluster.crash(1)
+            cluster.run(until: .seconds(30))
+            cluster.clock.advance(to: .seconds(30))
+            try cluster.restart(1)
+            try cluster.changeOwner(id, to: 1)
+            cluster.run()
+            let run = try cluster.run(id)
+            XCTAssertEqual(run.endedMilliseconds - run.startedMilliseconds, seconds * 1000, "level \(level)")
+        }
+    }
+
     func test_anyDateEndsASleepOrNeverDoes() throws {
         for (seconds, status) in [
             (-1e30, WorkflowStatus.completed), (0, .completed), (.nan, .completed), (.infinity, .running),

@@ -13642,7 +13642,7 @@ const ProtobufCMessageDescriptor raftoral__owner_change__descriptor =
   (ProtobufCMessageInit) raftoral__owner_change__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__timer_start__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__timer_start__field_descriptors[8] =
 {
   {
     "workflow_id",
@@ -13717,6 +13717,18 @@ static const ProtobufCFieldDescriptor raftoral__timer_start__field_descriptors[7
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "end_milliseconds",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TimerStart, end_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "call",
     543,
     PROTOBUF_C_LABEL_NONE,
@@ -13730,8 +13742,9 @@ static const ProtobufCFieldDescriptor raftoral__timer_start__field_descriptors[7
   },
 };
 static const unsigned raftoral__timer_start__field_indices_by_name[] = {
-  6,   /* field[6] = call */
+  7,   /* field[7] = call */
   5,   /* field[5] = duration_milliseconds */
+  6,   /* field[6] = end_milliseconds */
   2,   /* field[2] = epoch */
   4,   /* field[4] = key */
   3,   /* field[3] = position */
@@ -13741,8 +13754,8 @@ static const unsigned raftoral__timer_start__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__timer_start__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 543, 6 },
-  { 0, 7 }
+  { 543, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__timer_start__descriptor =
 {
@@ -13752,7 +13765,7 @@ const ProtobufCMessageDescriptor raftoral__timer_start__descriptor =
   "Raftoral__TimerStart",
   "raftoral",
   sizeof(Raftoral__TimerStart),
-  7,
+  8,
   raftoral__timer_start__field_descriptors,
   raftoral__timer_start__field_indices_by_name,
   2,  raftoral__timer_start__number_ranges,
@@ -13810,7 +13823,7 @@ const ProtobufCMessageDescriptor raftoral__timer_fire__descriptor =
   (ProtobufCMessageInit) raftoral__timer_fire__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__signal_wait__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__signal_wait__field_descriptors[8] =
 {
   {
     "run_id",
@@ -13885,6 +13898,18 @@ static const ProtobufCFieldDescriptor raftoral__signal_wait__field_descriptors[7
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "end_milliseconds",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SignalWait, end_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "call",
     543,
     PROTOBUF_C_LABEL_NONE,
@@ -13898,8 +13923,9 @@ static const ProtobufCFieldDescriptor raftoral__signal_wait__field_descriptors[7
   },
 };
 static const unsigned raftoral__signal_wait__field_indices_by_name[] = {
-  6,   /* field[6] = call */
+  7,   /* field[7] = call */
   4,   /* field[4] = duration_milliseconds */
+  6,   /* field[6] = end_milliseconds */
   1,   /* field[1] = epoch */
   5,   /* field[5] = is_update */
   3,   /* field[3] = key */
@@ -13909,8 +13935,8 @@ static const unsigned raftoral__signal_wait__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__signal_wait__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 543, 6 },
-  { 0, 7 }
+  { 543, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__signal_wait__descriptor =
 {
@@ -13920,7 +13946,7 @@ const ProtobufCMessageDescriptor raftoral__signal_wait__descriptor =
   "Raftoral__SignalWait",
   "raftoral",
   sizeof(Raftoral__SignalWait),
-  7,
+  8,
   raftoral__signal_wait__field_descriptors,
   raftoral__signal_wait__field_indices_by_name,
   2,  raftoral__signal_wait__number_ranges,

@@ -1006,15 +1006,18 @@ extension Command {
         public var key: String
         /// Counted from the leader's clock at the time of the proposal.
         public var durationMilliseconds: UInt64
+        /// Since 1970. Unless 0, it counts instead of the duration. From protocol level 11 on.
+        public var endMilliseconds: Int64
         /// From protocol level 10 on.
         public var call: Optional<CallMarks>
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", durationMilliseconds: UInt64 = 0, call: CallMarks? = nil) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", durationMilliseconds: UInt64 = 0, endMilliseconds: Int64 = 0, call: CallMarks? = nil) {
             self.run = run
             self.epoch = epoch
             self.position = position
             self.key = key
             self.durationMilliseconds = durationMilliseconds
+            self.endMilliseconds = endMilliseconds
             self.call = call
         }
     }
@@ -1031,12 +1034,14 @@ extension Command.TimerStart: ProtobufMapped {
             position: raw.pointee.position,
             key: try FieldReader.text(raw.pointee.key, "raftoral.TimerStart.key"),
             durationMilliseconds: raw.pointee.duration_milliseconds,
+            endMilliseconds: raw.pointee.end_milliseconds,
             call: try FieldReader.message(raw.pointee.call))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.call { do { let mark = writer.count; value.write(to: &writer); writer.header(543, since: mark) } }
+        if self.endMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.endMilliseconds)) }
         if self.durationMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.durationMilliseconds)) }
         if !self.key.isEmpty { writer.text(5, self.key) }
         if self.position != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.position)) }
@@ -1086,16 +1091,19 @@ extension Command {
         public var durationMilliseconds: UInt64
         /// An update instead, which the function answers by a checkpoint.
         public var isUpdate: Bool
+        /// As in `TimerStart`.
+        public var endMilliseconds: Int64
         /// From protocol level 10 on.
         public var call: Optional<CallMarks>
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", durationMilliseconds: UInt64 = 0, isUpdate: Bool = false, call: CallMarks? = nil) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", durationMilliseconds: UInt64 = 0, isUpdate: Bool = false, endMilliseconds: Int64 = 0, call: CallMarks? = nil) {
             self.run = run
             self.epoch = epoch
             self.position = position
             self.key = key
             self.durationMilliseconds = durationMilliseconds
             self.isUpdate = isUpdate
+            self.endMilliseconds = endMilliseconds
             self.call = call
         }
     }
@@ -1113,12 +1121,14 @@ extension Command.SignalWait: ProtobufMapped {
             key: try FieldReader.text(raw.pointee.key, "raftoral.SignalWait.key"),
             durationMilliseconds: raw.pointee.duration_milliseconds,
             isUpdate: raw.pointee.is_update != 0,
+            endMilliseconds: raw.pointee.end_milliseconds,
             call: try FieldReader.message(raw.pointee.call))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.call { do { let mark = writer.count; value.write(to: &writer); writer.header(543, since: mark) } }
+        if self.endMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.endMilliseconds)) }
         if self.isUpdate { writer.varint(6, self.isUpdate ? 1 : 0) }
         if self.durationMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.durationMilliseconds)) }
         if !self.key.isEmpty { writer.text(4, self.key) }

@@ -104,6 +104,12 @@ extension Rules {
                 delegation.parentEnd = .unspecified
             }
             return .delegation(delegation)
+        case .timerStart(var timer) where !isLevel11:
+            timer.endMilliseconds = 0
+            return .timerStart(timer)
+        case .signalWait(var wait) where !isLevel11:
+            wait.endMilliseconds = 0
+            return .signalWait(wait)
         case .end(var end) where !isLevel11:
             end.next?.runKey = ""
             end.next?.header = []

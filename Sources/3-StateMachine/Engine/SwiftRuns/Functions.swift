@@ -53,9 +53,8 @@ struct SwiftCommands {
             return try add(batch, to: run, function, &change)
         case .timerStart(let timer):
             let (run, function) = try owned(timer.run, timer.epoch)
-            let duration = Temporal.Duration(milliseconds: Int64(clamping: timer.durationMilliseconds)).milliseconds
-            var record = HistoryEvent(
-                timer, change.context(in: engine.group), fireAtMilliseconds: change.now + duration)
+            let end = change.endOfWait(lasting: timer.durationMilliseconds, until: timer.endMilliseconds)
+            var record = HistoryEvent(timer, change.context(in: engine.group), fireAtMilliseconds: end)
             function.mark(&record, with: timer.call)
             let known = try self.record(record, in: run, function, &change)
             if let known, !known.isPending { return .timerFired }
@@ -67,12 +66,12 @@ struct SwiftCommands {
             return .timerFired
         case .signalWait(let wait):
             let (run, function) = try owned(wait.run, wait.epoch)
-            let duration = Temporal.Duration(milliseconds: Int64(clamping: wait.durationMilliseconds)).milliseconds
+            let end = change.endOfWait(lasting: wait.durationMilliseconds, until: wait.endMilliseconds)
             var record = HistoryEvent(
                 position: wait.position, kind: wait.isUpdate ? .update : .signal, key: wait.key, value: nil,
                 failure: "", attempt: 1,
                 epoch: wait.epoch, index: change.index, timeMilliseconds: change.now,
-                fireAtMilliseconds: duration == 0 ? 0 : change.now + duration, isPending: true)
+                fireAtMilliseconds: wait.durationMilliseconds == 0 ? 0 : max(end, change.now + 1), isPending: true)
             // Also in a run without marks, a replay has to know whether a handler could begin without a verdict.
             if engine.rules.namesCalls, wait.isUpdate, wait.call?.traits.contains(.hasValidator) == true {
                 record.call.traits = .hasValidator
@@ -241,5 +240,13 @@ extension ExecutionCommand.Start {
             function: .init(
                 version: start.version, owner: start.owner, ownerIncarnation: start.ownerIncarnation, epoch: 1,
                 trace: start.trace?.description ?? ""))
+    }
+}
+
+extension Change {
+    /// - Parameter date: 0 if the wait has none. Otherwise its owner has computed the duration by a clock that may be wrong.
+    fileprivate func endOfWait(lasting milliseconds: UInt64, until date: Int64) -> Int64 {
+        let rest = date == 0 ? Int64(clamping: milliseconds) : max(0, date.saturatingSum(-now))
+        return now + Temporal.Duration(milliseconds: rest).milliseconds
     }
 }

@@ -19,6 +19,9 @@ enum WaitLength {
 
     var isLimited: Bool { rest(at: 0) != nil }
 
+    /// The date as a command has it, by which the wait does not depend on its owner's clock. 0: there is none.
+    fileprivate var end: Int64 { if case .until(let end) = self { max(1, end) } else { 0 } }
+
     /// Nil: there is no end.
     fileprivate func rest(at now: Int64) -> UInt64? {
         switch self {
@@ -67,9 +70,8 @@ extension WorkflowContext {
         -> HistoryEvent
     {
         var call = first
-        var knownTime: Int64?
         while true {
-            let record = try await waitOnce(call, length, validator, at: knownTime)
+            let record = try await waitOnce(call, length, validator)
             let execution = execution.value
             // An earlier wait, which was cancelled, may have received the message.
             let own = execution.branches.caller.anchor.position.flatMap { execution.run.record(at: $0) }
@@ -77,8 +79,6 @@ extension WorkflowContext {
                 length = .until(milliseconds: begun.saturatingSum(Int64(clamping: milliseconds)))
             }
             guard record.value == nil, execution.run.format.extendsWaits else { return record }
-            // A wait for a date ends early if the owner's clock is ahead. By that clock, each further one would end at once.
-            knownTime = call.isDated ? record.timeMilliseconds : nil
             call.id = Self.extensionID
             call.isDated = true
             if execution.calls.expects(call) { continue }
@@ -89,15 +89,15 @@ extension WorkflowContext {
     }
 
     private func waitOnce(
-        _ call: Call, _ length: WaitLength, _ validator: UpdateValidators.Check?, at knownTime: Int64?
+        _ call: Call, _ length: WaitLength, _ validator: UpdateValidators.Check?
     ) async throws -> HistoryEvent {
         try await awaited(call, validator: validator) { run, epoch, claim in
-            let rest = length.rest(at: knownTime ?? execution.value.clusterMilliseconds)
+            let rest = length.rest(at: execution.value.runtime.clock.wallMilliseconds)
             guard call.kind.isMessage else {
                 return .timerStart(
                     .init(
                         run: run, epoch: epoch, position: claim.position, key: call.name,
-                        durationMilliseconds: rest ?? 0, call: claim.marks))
+                        durationMilliseconds: rest ?? 0, endMilliseconds: length.end, call: claim.marks))
             }
             // A run without marks records the trait of a validator, too.
             let traitsAlone = validator == nil ? nil : CallMarks(traitBits: call.traits.rawValue)
@@ -105,14 +105,8 @@ extension WorkflowContext {
                 .init(
                     run: run, epoch: epoch, position: claim.position, key: call.name,
                     durationMilliseconds: rest.map { max(1, $0) } ?? 0, isUpdate: call.kind == .update,
+                    endMilliseconds: length.end,
                     call: claim.marks ?? traitsAlone))
         }
-    }
-}
-
-extension RunExecution {
-    /// The owner's clock may be behind, but the cluster's time has passed what the run has recorded.
-    fileprivate var clusterMilliseconds: Int64 {
-        max(runtime.clock.wallMilliseconds, run.records.last?.timeMilliseconds ?? run.startedMilliseconds)
     }
 }

@@ -2029,13 +2029,17 @@ struct  Raftoral__TimerStart
    */
   uint64_t duration_milliseconds;
   /*
+   * since 1970. Unless 0, it counts instead of the duration. From protocol level 11 on
+   */
+  int64_t end_milliseconds;
+  /*
    * from protocol level 10 on
    */
   Raftoral__CallMarks *call;
 };
 #define RAFTORAL__TIMER_START__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__timer_start__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL }
 
 
 struct  Raftoral__TimerFire
@@ -2071,13 +2075,17 @@ struct  Raftoral__SignalWait
    */
   protobuf_c_boolean is_update;
   /*
+   * as in `TimerStart`
+   */
+  int64_t end_milliseconds;
+  /*
    * from protocol level 10 on
    */
   Raftoral__CallMarks *call;
 };
 #define RAFTORAL__SIGNAL_WAIT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__signal_wait__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL }
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL }
 
 
 /*

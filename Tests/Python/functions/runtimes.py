@@ -6,6 +6,7 @@ Their names are `python` and `nodejs` for the newest, or with a version as in `p
 import atexit
 import fcntl
 import functools
+import re
 import shutil
 import subprocess
 import tempfile
@@ -16,7 +17,9 @@ from support.reference_data import REPOSITORY
 
 LANGUAGES = {"python": "python"} | dict.fromkeys(("nodejs", "bun", "deno", "minified"), "typescript")
 # What the workers, and the tests that have the SDK in their own process, import besides the SDK's dependencies.
-TEST_PACKAGES = ["anyio", "fsspec", "grpcio-tools", "hypothesis", "pytest", "sqlmodel", "temporalio"]
+TEST_PACKAGES = ["anyio", "asyncssh", "attrs", "boto3", "django", "flask", "flask-cors", "fsspec", "gevent", "grpcio-tools"]
+TEST_PACKAGES += ["hypothesis", "moto", "msgspec", "numpy", "opentelemetry-sdk", "pandas", "paramiko", "pytest", "s3fs", "sqlmodel"]
+TEST_PACKAGES += ["temporalio"]
 # No runtime may report to its maker, or look for updates.
 QUIET = ["env", "DO_NOT_TRACK=1", "DENO_NO_UPDATE_CHECK=1"]
 
@@ -34,7 +37,10 @@ def installed(program, package):
 @functools.cache
 def python(runtime):
     program = installed("python", runtime)
-    needed = tomllib.loads((REPOSITORY / "SDKs/Python/pyproject.toml").read_text())["project"]["dependencies"] + TEST_PACKAGES
+    needed = tomllib.loads((REPOSITORY / "SDKs/Python/pyproject.toml").read_text())["project"]["dependencies"]
+    lines = (REPOSITORY / "Tests/Python/requirements.txt").read_text().splitlines()
+    versions = {re.match(r"[\w-]*", line)[0]: line.partition(" ")[0] for line in lines}
+    needed += [versions.get(name, name) for name in TEST_PACKAGES]
     stamp = program.parents[1] / ".installed"
     # Of several test processes one installs them, and the others wait.
     with stamp.open("a") as lock:

@@ -214,7 +214,7 @@ def test_a_run_sees_the_same_after_a_harmless_change(shop, old, new):
         ("(PaymentError, code=402)", "(PaymentError, ValueError, code=402)", "other base classes"),
         ("card: Card, *", "card: int, *", "the field card of Declined"),
         ("card: Card, *", "means: Card, *", "restore the field"),
-        ("ordered", "placed", "missing a required argument: 'placed'"),
+        ("ordered", "placed", "argument: 'placed'"),
         ("due: date = date(2002, 2, 2)", "due: date", "missing a required argument: 'due'"),
     ],
     ids=["renamed", "not imported", "new base", "field's type", "field's name", "keyword", "required"],

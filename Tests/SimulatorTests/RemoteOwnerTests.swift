@@ -25,6 +25,9 @@ final class RemoteOwnerTests: XCTestCase {
             options.drawPlan(features: [.owners])
             let outcome = simulate(options)
             XCTAssertNil(outcome.violation, "seed \(seed)")
+            XCTAssertGreaterThan(outcome.statistics.workflowsEnded, 0, "seed \(seed)")
+            // A node that has the code executes the runs that are started through it, which may be all.
+            if options.plan?.ownerSetup?.nodes == .mixedNodes { continue }
             XCTAssertGreaterThan(outcome.statistics.ownerCounts[.attempts] ?? 0, 20, "seed \(seed)")
         }
     }

@@ -10,6 +10,7 @@ out=$PWD/.build/dist
 mkdir -p "$out/pkgconfig" "$out/lib"
 
 # The same libraries by their archives: each .pc file takes precedence over the system's.
+# Write the name of each archive in full: package_program.py reads them here, to put their licenses into the packages.
 archive() { # NAME FLAGS…: the package, and what links it statically
     local name=$1
     shift
@@ -26,8 +27,8 @@ archive libprotobuf-c -l:libprotobuf-c.a
 # Debian 13 builds OpenSSL with compression.
 archive openssl -l:libssl.a -l:libcrypto.a -l:libz.a -l:libzstd.a -ldl -lpthread
 # Package.swift names no .pc file for these. The linker finds their archives in this folder before the system's shared libraries.
-for name in http_parser sqlite3 zstd expat; do
-    ln -sf "$("$(command -v clang || command -v cc)" -print-file-name="lib$name.a")" "$out/lib/lib$name.a"
+for file in libhttp_parser.a libsqlite3.a libzstd.a libexpat.a; do
+    ln -sf "$("$(command -v clang || command -v cc)" -print-file-name="$file")" "$out/lib/$file"
 done
 # As an object file, because the linker searches no archive for what Swift's runtime needs after it.
 [ "$out/lib/glibc_compat.o" -nt scripts/packaging/glibc_compat.c ] ||

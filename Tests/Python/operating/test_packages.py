@@ -36,7 +36,6 @@ def packages(program, tmp_path_factory):
     return folder
 
 
-@pytest.mark.variant
 def test_the_debian_package_has_what_its_units_name(packages, program):
     root = packages / "root"
     version = output(root / "usr/bin/raftoral", "--version").strip().replace("-", "~")

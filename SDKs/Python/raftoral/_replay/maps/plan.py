@@ -10,7 +10,6 @@ from typing import Any
 from ... import _values as values
 from ..._errors import Mismatch
 from ..._values import LENIENT, canonical, key_attribute
-from ..._wire import schema as pb
 from ..._wire.messages import duration
 from ..calls import child_key
 from ..definitions import Definition
@@ -84,11 +83,9 @@ def plan_map(run: Run, function: object, items: Iterable[object], limit: int) ->
     # A reset can change a run's format, but must not change its keys.
     rules = run.rules if run.rules.has_notes else LENIENT
     occurrences, whole = run.maps.occurrences, hashlib.sha256()
-    payloads = []
     for index, item in enumerate(listed):
         sent = run.convert(function._parameters.split, (item,), {}, not run.rules.omits_defaults)
         packed = run.stored(rules.pack_arguments, function._parameters, *sent, what=f"the item of {name}#{index}")
-        payloads.append(packed.payloads[0])
         if not run.rules.has_lenient_digests:
             # The sizes decide where batches begin, so they stay those of the run's release.
             values.forget_defaults(packed.payloads[0])
@@ -106,14 +103,16 @@ def plan_map(run: Run, function: object, items: Iterable[object], limit: int) ->
         entry = Start(input=packed, control=control, search_attributes=attributes)
         plan.entries.append(entry.SerializeToString())
         plan.byte_counts.append(packed.ByteSize())
-    plan.record = _record(run, map_id, len(listed), whole.hexdigest(), limit, lambda: _given_digest(payloads, listed))
+    plan.record = _record(run, map_id, len(listed), whole.hexdigest(), limit, lambda: _given_digest(plan.entries, listed))
     return plan
 
 
-def _given_digest(payloads: list[pb.Payload], items: list[object]) -> str:
+def _given_digest(entries: list[bytes], items: list[object]) -> str:
     """It stays if a deploy adds or removes a field that nothing has set."""
     whole = hashlib.sha256()
-    for payload, item in zip(payloads, items, strict=True):
+    for entry, item in zip(entries, items, strict=True):
+        # One at a time, because a parsed message takes over a kilobyte.
+        payload = Start.FromString(entry).input.payloads[0]
         whole.update(item_digest("", canonical(values.given_data(payload), item) or payload.data))
     return whole.hexdigest()
 

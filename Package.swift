@@ -69,7 +69,7 @@ let imports: KeyValuePairs = [
     "7-Simulation/SimulatorCommand": "Simulator Arguments Foundation",
 ]
 
-/// Each folder Tests/NAMETests, and the modules that it needs besides NAME and those below it.
+/// Each folder Tests/Swift/NAMETests, and the modules that it needs besides NAME and those below it.
 let tests: KeyValuePairs = [
     "Base": "", "Telemetry": "", "Raft": "RaftTrace", "Storage": "Reactor StorageTesting", "Transport": "",
     "Reactor": "Transport", "ObjectStores": "",
@@ -142,7 +142,7 @@ func module(_ folder: String, _ allowed: String) -> Target {
 func test(_ module: String, _ others: String) -> Target {
     .testTarget(
         name: module + "Tests", dependencies: dependencies("Base Telemetry \(module) \(others)"),
-        path: "Tests/\(module)Tests", exclude: ["Raft", "Engine"].contains(module) ? ["Traces"] : [],
+        path: "Tests/Swift/\(module)Tests", exclude: ["Raft", "Engine"].contains(module) ? ["Traces"] : [],
         swiftSettings: strict)
 }
 
@@ -244,28 +244,28 @@ let package = Package(
         program("raft-bench", "Benchmarks/RaftBench", "Raft"),
 
         // Nodes and workers with Swift code, for Tests/Python.
-        program("order-service", "Tests/OrderService", "S3 Testing"),
+        program("order-service", "Tests/Programs/OrderService", "S3 Testing"),
         // The node that finishes the Swift runs of a release.
         program("unfinished-runs", "Tests/Releases/c115e7a5/unfinished/Swift", "Raftoral"),
         // The core against recorded traces.
         .target(
-            name: "RaftoralRaftTrace", dependencies: dependencies("Base Raft"), path: "Tests/RaftTrace",
+            name: "RaftoralRaftTrace", dependencies: dependencies("Base Raft"), path: "Tests/Swift/RaftTrace",
             swiftSettings: strict),
-        program("raft-conformance", "Tests/RaftConformance", "RaftTrace"),
-        // Plays the scripts in Tests/EngineTests/Traces.
+        program("raft-conformance", "Tests/Programs/RaftConformance", "RaftTrace"),
+        // Plays the scripts in Tests/Swift/EngineTests/Traces.
         .target(
-            name: "RaftoralEngineTrace", dependencies: dependencies("Base Engine"), path: "Tests/EngineTrace",
+            name: "RaftoralEngineTrace", dependencies: dependencies("Base Engine"), path: "Tests/Swift/EngineTrace",
             swiftSettings: strict),
         // What Tests/Python/protocols/test_json.py compares with Python's protobuf.
-        program("json-transcoder", "Tests/JSONTranscoder", "ProtoJSON"),
-        program("grpc-interop-client", "Tests/GRPCInterop", "Transport Reactor"),
+        program("json-transcoder", "Tests/Programs/JSONTranscoder", "ProtoJSON"),
+        program("grpc-interop-client", "Tests/Programs/GRPCInterop", "Transport Reactor"),
         // What official gRPC clients are run against.
-        program("grpc-interop-server", "Tests/GRPCInteropServer", "Messages Transport Reactor TestMessages"),
+        program("grpc-interop-server", "Tests/Programs/GRPCInteropServer", "Messages Transport Reactor TestMessages"),
         // All that proto3 has, as scripts/messages makes it.
-        .target(name: "RaftoralCTestMessages", dependencies: dependencies("CProtobuf"), path: "Tests/Messages/C"),
+        .target(name: "RaftoralCTestMessages", dependencies: dependencies("CProtobuf"), path: "Tests/Swift/Messages/C"),
         .target(
             name: "RaftoralTestMessages", dependencies: dependencies("Base Protobuf CTestMessages"),
-            path: "Tests/Messages/Swift", swiftSettings: strict),
+            path: "Tests/Swift/Messages/Swift", swiftSettings: strict),
     ] + imports.map(module) + tests.map(test)
 )
 
@@ -327,7 +327,8 @@ for target in package.targets {
 
 // `make fuzz` only: libFuzzer brings its own `main`, so that nothing else can be built with it.
 if Context.environment["RAFTORAL_FUZZ"] != nil {
-    let fuzzer = program("raftoral-fuzz", "Tests/Fuzz", "Migrations Features StorageTesting Web Simulator ObjectStores")
+    let fuzzer = program(
+        "raftoral-fuzz", "Tests/Programs/Fuzz", "Migrations Features StorageTesting Web Simulator ObjectStores")
     fuzzer.swiftSettings = strict + [.unsafeFlags(["-parse-as-library"])]
     package.targets.append(fuzzer)
     let wholeModule = ["-whole-module-optimization", "-disable-batch-mode", "-num-threads", "2"]

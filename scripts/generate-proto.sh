@@ -97,7 +97,7 @@ END
 generated=Sources/Generated
 generate proto $generated/CMessages $generated/Messages proto/grpc/{health,reflection}/v1/*.proto
 generate proto/temporal $generated/CTemporalMessages $generated/TemporalMessages
-generate Tests/Messages/proto Tests/Messages/C Tests/Messages/Swift
+generate Tests/Swift/Messages/proto Tests/Swift/Messages/C Tests/Swift/Messages/Swift
 
 # The table by which requests of Temporal's API are checked. The public descriptors are those of the SDK that the examples use.
 mkdir "$fresh/requests"

@@ -64,7 +64,7 @@ xctest() {
     build_tests || return 1
     for module in $(scripts/testing/test-modules.sh); do
         [ -d "$bin/${module}Tests.build" ] ||
-            { echo "test: Tests/${module}Tests was not built: add it to Package.swift" >&2; code=1; }
+            { echo "test: Tests/Swift/${module}Tests was not built: add it to Package.swift" >&2; code=1; }
     done
     "${run_classes[@]}" --filter '^(?!SimulatorTests\.)' | tee "$part_logs/xctest.log" || code=1
     "$test_program" --testing-library swift-testing || code=1
@@ -121,7 +121,7 @@ echo
     "$part_logs"/xctest{,-virtual}.log
 if [ "${RAFTORAL_VARIANTS:-}" != all ]; then
     echo "skipped: further seeds and variants: make release-check PARTS=variants runs them"
-    echo "skipped: the adapters' own tests (Tests/Adapters), which need Swift packages: make release-check PARTS=adapters runs them"
+    echo "skipped: the adapters' own tests (Tests/Swift/Adapters), which need Swift packages: make release-check PARTS=adapters runs them"
 fi
 scripts/testing/reference-data.sh || (($? == 1)) || failed=1
 table

@@ -114,7 +114,7 @@ def processes(program, tmp_path):
 
 @pytest.fixture
 def services(program, tmp_path):
-    """As `processes`, for the program of Tests/OrderService: nodes and workers with Swift workflows."""
+    """As `processes`, for the program of Tests/Programs/OrderService: nodes and workers with Swift workflows."""
     from support.nodes import Processes
 
     started = Processes(program.parent / "order-service", tmp_path)
@@ -199,14 +199,14 @@ def bucket(tmp_path):
 
 @pytest.fixture(scope="session")
 def go_client(tmp_path_factory):
-    """Runs Tests/GoClient with these arguments, which has to find nothing wrong."""
+    """Runs Tests/Programs/GoClient with these arguments, which has to find nothing wrong."""
     if not shutil.which("go") or not (GO_PACKAGES / "src/google.golang.org/grpc").exists():
         pytest.skip("Go or its gRPC is missing: run scripts/deps.sh golang-go golang-google-grpc-dev")
     client = tmp_path_factory.mktemp("go") / "client"
     # One cache for all workers, so that gRPC is compiled once.
     cache = REPOSITORY / ".build/go-cache"
     surroundings = {**os.environ, "GO111MODULE": "off", "GOPATH": str(GO_PACKAGES), "GOCACHE": str(cache)}
-    sources = sorted((REPOSITORY / "Tests/GoClient").glob("*.go"))
+    sources = sorted((REPOSITORY / "Tests/Programs/GoClient").glob("*.go"))
     subprocess.run(["go", "build", "-o", client, *sources], env=surroundings, check=True, timeout=600)
 
     def run(*arguments):

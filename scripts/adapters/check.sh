@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks the default traits from a user's package, which fetches swift-log and the other packages: the tests and the program of
-# Tests/Adapters. Exit code 77: the packages cannot be fetched.
+# Tests/Swift/Adapters. Exit code 77: the packages cannot be fetched.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -32,7 +32,7 @@ $(grep '^ *\.package(url:' Package.swift)
 )
 SWIFT
 rm -rf "$package/Adapters"
-cp -Rp Tests/Adapters "$package"
+cp -Rp Tests/Swift/Adapters "$package"
 
 if ! GIT_TERMINAL_PROMPT=0 swift package --package-path "$package" resolve 2>&1 | tee "$package/resolve.log"; then
     grep -qE "Failed to clone repository|Couldn.t fetch updates|remote.origin.url. failed" "$package/resolve.log" || exit 1

@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 program=${1:?usage: $0 PROGRAM}
 
-folders=(Tests/RaftTests/Traces)
+folders=(Tests/Swift/RaftTests/Traces)
 code=0
 reference=$(scripts/testing/reference-data.sh raft-testdata) || code=$?
 case $code in

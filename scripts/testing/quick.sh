@@ -7,7 +7,7 @@ module=${1:-} filter=${2:-}
 
 modules=$(scripts/testing/test-modules.sh)
 if ! grep -qxF -- "$module" <<<"$modules"; then
-    problem="there is no folder Tests/${module}Tests"
+    problem="there is no folder Tests/Swift/${module}Tests"
     [ -n "$module" ] || problem="MODULE is missing"
     echo "quick: $problem. Run 'make quick MODULE=NAME [FILTER=PATTERN]' with one of: $(xargs <<<"$modules")" >&2
     exit 64

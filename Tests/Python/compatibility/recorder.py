@@ -64,7 +64,7 @@ def step_text(answer):
 
 
 def result_fields(answer):
-    """What the answer says about the result of its entry. Tests/MigrationsTests/ReleasedLogTests.swift has the same words."""
+    """What the answer says about the result of its entry. Tests/Swift/MigrationsTests/ReleasedLogTests.swift has the same words."""
     if isinstance(answer, grpc.RpcError):
         return {"status": str(answer.code().value[0])}
     if isinstance(answer, steps_pb2.FinishStepResponse):

@@ -1,5 +1,5 @@
 """Logs that released programs have written lead to the histories, descriptions and variables that these programs have shown.
-Tests/MigrationsTests/ReleasedLogTests.swift compares the results of the same entries."""
+Tests/Swift/MigrationsTests/ReleasedLogTests.swift compares the results of the same entries."""
 
 import base64
 

@@ -1,4 +1,4 @@
-"""The clients of Tests/OrderService, and the audit of its ledger."""
+"""The clients of Tests/Programs/OrderService, and the audit of its ledger."""
 
 import collections
 import json

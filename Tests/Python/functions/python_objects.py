@@ -1,4 +1,4 @@
-"""The objects of the conformance cases, as Tests/TypeScript/objects.js and Tests/OrderService/Objects.swift have them.
+"""The objects of the conformance cases, as Tests/TypeScript/objects.js and Tests/Programs/OrderService/Objects.swift have them.
 
 As a program, it serves them. The app is not strict, and chooses that steps fail: neither may affect a method. With the option
 `model`, the state has a further field. The option `abroad` names the class of another worker.

@@ -1,4 +1,4 @@
-"""Streams and large values between Swift and the other SDKs, in both directions. Tests/OrderService/Interop.swift is the Swift side."""
+"""Streams and large values between Swift and the other SDKs, in both directions. Tests/Programs/OrderService/Interop.swift is the Swift side."""
 
 import json
 import signal

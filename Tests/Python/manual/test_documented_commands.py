@@ -56,7 +56,7 @@ def test_the_raft_traces_of_this_repository_pass_without_the_reference_data(prog
         [REPOSITORY / "scripts/testing/conformance.sh", program.parent / "raft-conformance"], capture_output=True, text=True, check=False,
         timeout=600, env=os.environ | {"RAFT_TESTDATA": str(tmp_path / "none"), "RAFTORAL_TESTDATA_REQUIRED": ""})
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "Tests/RaftTests/Traces:" in done.stdout and "skipped: recorded Raft traces" in done.stderr
+    assert "Tests/Swift/RaftTests/Traces:" in done.stdout and "skipped: recorded Raft traces" in done.stderr
 
 
 def test_every_target_is_covered():

@@ -1,6 +1,6 @@
 """Running workflows of Python and Go workers come from Temporal's server, while the command and the leader die by kill -9.
 
-`make stress NAME=kills-import` runs this, with 10,000 workflows and the program of Tests/GoWorker/moved.
+`make stress NAME=kills-import` runs this, with 10,000 workflows and the program of Tests/Programs/GoWorker/moved.
 Without that program, a second Python worker takes its share.
 """
 

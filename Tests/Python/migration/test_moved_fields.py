@@ -1,5 +1,5 @@
 """Each field of a run's state moves to another cluster, or has a reason to stay. A new field fails this until it has its line.
-Tests/FeaturesTests/ImportedStateTests.swift compares the values."""
+Tests/Swift/FeaturesTests/ImportedStateTests.swift compares the values."""
 
 import re
 

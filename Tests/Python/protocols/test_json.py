@@ -60,7 +60,7 @@ def temporal(program):
 @pytest.fixture(scope="module")
 def everything(program, tmp_path_factory):
     out = tmp_path_factory.mktemp("json") / "set"
-    flags = [f"-I{REPOSITORY}/Tests/Messages/proto", "--include_imports", f"--descriptor_set_out={out}"]
+    flags = [f"-I{REPOSITORY}/Tests/Swift/Messages/proto", "--include_imports", f"--descriptor_set_out={out}"]
     assert protoc.main(["protoc", *flags, "everything.proto"]) == 0
     pool = descriptor_pool.DescriptorPool()
     for file in descriptor_pb2.FileDescriptorSet.FromString(out.read_bytes()).file:

@@ -70,7 +70,7 @@ def test_a_part_that_fails_in_the_foreground_or_the_background_fails_the_whole(t
 
 
 @pytest.mark.parametrize("words, problem", [
-    ((), "MODULE is missing"), (("MODULE=Engin",), "there is no folder Tests/EnginTests"),
+    ((), "MODULE is missing"), (("MODULE=Engin",), "there is no folder Tests/Swift/EnginTests"),
 ])
 def test_make_quick_names_the_modules_when_it_gets_none_of_them(program, words, problem):
     done = make(program, "quick", *words)

@@ -1,6 +1,6 @@
 // Callers as Go programs have them. Prints "ok", or what went wrong.
 //
-//	GO111MODULE=off GOPATH=/usr/share/gocode go build -o client Tests/GoClient/*.go
+//	GO111MODULE=off GOPATH=/usr/share/gocode go build -o client Tests/Programs/GoClient/*.go
 //	client calls ADDRESS              against grpc-echo-server
 //	client polls ADDRESS FULL EMPTY   against a node
 //	client waits ADDRESS COUNT        against a node that has the running workflow "awaited"

@@ -11,8 +11,7 @@ final class TLSTests: LoopTestCase {
             "raftoral-certs-\(UUID().uuidString)"
         ).path
         let process = Process()
-        process.executableURL = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-            .deletingLastPathComponent().deletingLastPathComponent().appendingPathComponent("scripts/certs.sh")
+        process.executableURL = URL(fileURLWithPath: #filePath + "/../../../../scripts/certs.sh").standardized
         process.arguments = [folder]
         process.standardOutput = FileHandle.nullDevice
         try process.run()

@@ -22,8 +22,7 @@ final class ReleasedLogTests: XCTestCase {
     }
 
     func test_everyEntryOfAReleaseHasTheResultThatItsCallerGot() throws {
-        let releases = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-            .appendingPathComponent("Releases").path
+        let releases = URL(fileURLWithPath: #filePath + "/../../../Releases").standardized.path
         let logs = try FileManager.default.subpathsOfDirectory(atPath: releases).filter {
             $0.hasSuffix("entries.json.gz")
         }

@@ -26,7 +26,7 @@ final class FailoverTests: XCTestCase {
     }
 
     func testEveryRuleOfTheModelHasAnInjectedBug() throws {
-        let model = URL(fileURLWithPath: #filePath + "/../../Models/fence.pml").standardized.path
+        let model = URL(fileURLWithPath: #filePath + "/../../../Models/fence.pml").standardized.path
         let line = try String(contentsOfFile: model, encoding: .utf8).split(separator: "\n").first {
             $0.hasPrefix("// rules:")
         }

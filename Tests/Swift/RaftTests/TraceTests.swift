@@ -5,7 +5,7 @@ import XCTest
 /// The core against recorded traces: the project's own, and the reference data where it is.
 final class TraceTests: XCTestCase {
     func testEveryTrace() throws {
-        let package = URL(fileURLWithPath: #filePath).appendingPathComponent("../../..").standardizedFileURL
+        let package = URL(fileURLWithPath: #filePath).appendingPathComponent("../../../..").standardizedFileURL
         let environment = ProcessInfo.processInfo.environment
         let folder = ReferenceTraces.folder(environment: environment, package: package.path)
         if !ReferenceTraces.isRequired(environment), !FileManager.default.fileExists(atPath: folder) {

@@ -7,7 +7,7 @@ import XCTest
 
 @testable import RaftoralFeatures
 
-/// Plays the traces of Tests/EngineTests/Traces that need the state of a feature.
+/// Plays the traces of Tests/Swift/EngineTests/Traces that need the state of a feature.
 final class FeatureTraceTests: XCTestCase {
     func test_featuresDoWhatTheTracesSay() throws {
         for feature in ["Batches", "Schedules", "Visibility"] {

@@ -2,11 +2,10 @@ import Foundation
 import RaftoralBase
 import RaftoralEngineMessages
 
-/// The files in Tests/EngineTests/Traces. Lines that are not indented are the script; the indented ones are what it has led to.
+/// The files in Tests/Swift/EngineTests/Traces. Lines that are not indented are the script; the indented ones are what it has led to.
 package enum Traces {
-    package static let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-        .deletingLastPathComponent().path
-    private static let folder = root + "/Tests/EngineTests/Traces"
+    package static let root = URL(fileURLWithPath: #filePath + "/../../../..").standardized.path
+    private static let folder = root + "/Tests/Swift/EngineTests/Traces"
 
     /// The folders of traces. Each has the name of the feature's folder in Sources.
     package static func features() throws -> [String] { try entries(of: folder) }

@@ -209,7 +209,7 @@ final class CommandCoverageTests: XCTestCase {
 
     /// Returns the cases of `FenceEntry`, which no `.proto` file declares.
     private static func fenceEntries() throws -> [String] {
-        let file = URL(fileURLWithPath: #filePath + "/../../../Sources/2-Server/Cluster/Fence/FenceEntry.swift")
+        let file = URL(fileURLWithPath: #filePath + "/../../../../Sources/2-Server/Cluster/Fence/FenceEntry.swift")
             .standardized
             .path
         let cases = try String(contentsOfFile: file, encoding: .utf8).components(separatedBy: "\n    case ").dropFirst()
@@ -219,7 +219,7 @@ final class CommandCoverageTests: XCTestCase {
 
     /// Returns the fields of the message's `oneof` without their underscores, such as `ExecutionCommand.resetpiece`.
     static func cases(of message: String) throws -> [String] {
-        let folder = URL(fileURLWithPath: #filePath + "/../../../proto").standardized.path
+        let folder = URL(fileURLWithPath: #filePath + "/../../../../proto").standardized.path
         let text = try FileManager.default.subpathsOfDirectory(atPath: folder).filter { $0.hasSuffix(".proto") }
             .map { try String(contentsOfFile: folder + "/" + $0, encoding: .utf8) }.joined()
         let lines = text.split(separator: "\n").map { $0.components(separatedBy: "//")[0] }

@@ -86,7 +86,7 @@ final class TestService {
     }
 }
 
-/// Reads and writes a message of Tests/Messages/proto, so that another implementation can compare.
+/// Reads and writes a message of Tests/Swift/Messages/proto, so that another implementation can compare.
 private func echo(_ call: UnaryCall, _ bytes: UnsafeRawBufferPointer) {
     do throws(DecodingFailure) {
         call.respond(try Everything(decoding: bytes).encoded())
